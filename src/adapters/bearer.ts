@@ -48,13 +48,13 @@ interface KoaContext {
 
 /** Returns Express-style middleware that requires a valid token, and sets `request.token`. */
 export function expressBearer(client: Client, options: BearerOptions = {}) {
-  const gate = new Gate(client, options);
+  const judge = judgeOf(client, options);
   return (
     request: { readonly headers: Headers } & Authorized,
     response: ExpressResponse,
     next: (error?: unknown) => void,
   ): void => {
-    settle(gate.judge(request.headers, request), (error, refusal) => {
+    settle(judge(request.headers, request), (error, refusal) => {
       if (error) next(error);
       else if (refusal === undefined) next();
       else response.writeHead(refusal.status, { "WWW-Authenticate": refusal.challenge }).end();
@@ -64,14 +64,14 @@ export function expressBearer(client: Client, options: BearerOptions = {}) {
 
 /** Returns a Fastify `onRequest` hook that requires a valid token, and sets `request.token`. */
 export function fastifyBearer(client: Client, options: BearerOptions = {}) {
-  const gate = new Gate(client, options);
+  const judge = judgeOf(client, options);
   return async (
     request: { readonly headers: Headers } & Authorized,
     reply: FastifyReply,
   ): Promise<unknown> => {
-    const refusal = await gate
-      .judge(request.headers, request)
-      .catch((error) => Promise.reject(withoutDetails(error)));
+    const refusal = await judge(request.headers, request).catch((error) =>
+      Promise.reject(withoutDetails(error)),
+    );
     if (refusal === undefined) return undefined;
     return reply.code(refusal.status).header("WWW-Authenticate", refusal.challenge).send();
   };
@@ -79,9 +79,9 @@ export function fastifyBearer(client: Client, options: BearerOptions = {}) {
 
 /** Returns Koa middleware that requires a valid token, and sets `ctx.state.token`. */
 export function koaBearer(client: Client, options: BearerOptions = {}) {
-  const gate = new Gate(client, options);
+  const judge = judgeOf(client, options);
   return async (ctx: KoaContext, next: () => Promise<unknown>): Promise<void> => {
-    const refusal = await gate.judge(ctx.headers, ctx.state);
+    const refusal = await judge(ctx.headers, ctx.state);
     if (refusal === undefined) {
       await next();
       return;
@@ -91,34 +91,24 @@ export function koaBearer(client: Client, options: BearerOptions = {}) {
   };
 }
 
-class Gate {
-  readonly #client: Client;
-  readonly #challenge: string;
-
-  constructor(client: Client, options: BearerOptions) {
-    const isClient = typeof client?.verify === "function";
-    if (!isClient) throw wrongOption("the first argument", client, "a client from connect()");
-    checkNames("the middleware for tokens", options, ["realm"]);
-    const realm = textOption("realm", options.realm ?? "api");
-    if (!/^[ !#-[\]-~]*$/.test(realm)) throw wrongOption("realm", realm, 'ASCII without " and \\');
-    this.#client = client;
-    this.#challenge = `Bearer realm="${realm}"`;
-  }
-
-  /** Returns the refusal to send, or undefined after setting `holder.token` for a valid token. */
-  async judge(headers: Headers, holder: Authorized): Promise<Refusal | undefined> {
+/** The judge returns the refusal to send, or undefined after setting `holder.token` for a valid token. */
+function judgeOf(client: Client, options: BearerOptions) {
+  const isClient = typeof client?.verify === "function";
+  if (!isClient) throw wrongOption("the first argument", client, "a client from connect()");
+  checkNames("the middleware for tokens", options, ["realm"]);
+  const realm = textOption("realm", options.realm ?? "api");
+  if (!/^[ !#-[\]-~]*$/.test(realm)) throw wrongOption("realm", realm, 'ASCII without " and \\');
+  const challenge = `Bearer realm="${realm}"`;
+  const withError = (error: string) => `${challenge}, error="${error}"`;
+  return async (headers: Headers, holder: Authorized): Promise<Refusal | undefined> => {
     const { authorization = "" } = headers;
     // A request without a token, or with another scheme, gets a challenge without an error code.
-    if (!/^bearer(?: |$)/i.test(authorization)) return { status: 401, challenge: this.#challenge };
+    if (!/^bearer(?: |$)/i.test(authorization)) return { status: 401, challenge };
     const [, token] = /^bearer +([\w.~+/-]+=*) *$/i.exec(authorization) ?? [];
-    if (token === undefined) return this.#refusal(400, "invalid_request");
-    const session = await this.#client.verify(token);
-    if (session === undefined) return this.#refusal(401, "invalid_token");
+    if (token === undefined) return { status: 400, challenge: withError("invalid_request") };
+    const session = await client.verify(token);
+    if (session === undefined) return { status: 401, challenge: withError("invalid_token") };
     holder.token = session;
     return undefined;
-  }
-
-  #refusal(status: Refusal["status"], error: string): Refusal {
-    return { status, challenge: `${this.#challenge}, error="${error}"` };
-  }
+  };
 }

@@ -55,11 +55,7 @@ export function sessioncastDriver(options: SessioncastDriverOptions = {}): Sessi
       if (!(await items.set(key, value, how))) warnOnce(droppedWarning);
     },
     removeItem: (key) => items.remove(key),
-    async getKeys(base = "") {
-      const keys: string[] = [];
-      for await (const page of items.keysUnder(String(base))) keys.push(...page);
-      return keys;
-    },
+    getKeys: async (base = "") => (await Array.fromAsync(items.keysUnder(String(base)))).flat(),
     async clear(base = "") {
       for await (const page of items.keysUnder(String(base)))
         await Promise.all(page.map((key) => items.remove(key)));

@@ -1,5 +1,5 @@
 import { decodeInvalidations } from "../local/protocol/event-codec.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type ConnectionEvent } from "./connection.ts";
 import { NearCache } from "./near-cache.ts";
 import { textOption } from "./option-values.ts";
 import type { ClientOptions } from "./options.ts";
@@ -8,7 +8,6 @@ import { asOperator, failFast } from "./store-switches.ts";
 import { Watches } from "./watches.ts";
 import { WeakListeners } from "./weak-listeners.ts";
 
-export type ConnectionEvent = "connect" | "disconnect";
 type Tell = (event: ConnectionEvent) => void;
 
 /** A connection to the sidecar, and what depends on the events of that connection. */
@@ -22,8 +21,8 @@ export interface Channel {
 
 export function openChannel(options: ClientOptions, timeoutMs: number, tell: Tell): Channel {
   const { socket, nearCache } = options;
-  const [near, watches] = [nearCache && new NearCache(nearCache), new Watches()];
-  const connection: Connection = new Connection({
+  const near = nearCache && new NearCache(nearCache);
+  const connection = new Connection({
     path: socket ? textOption("socket", socket) : undefined,
     timeoutMs,
     failsFast: Object(options)[failFast],
@@ -31,13 +30,10 @@ export function openChannel(options: ClientOptions, timeoutMs: number, tell: Tel
     // The sidecar evicts in another order than the near cache. It tracks twice as many sessions,
     // so that it rarely forgets one that is still cached.
     trackCountMax: 2 * (near?.countMax ?? 0),
-    connected() {
-      watches.restart(connection);
-      tell("connect");
-    },
-    disconnected() {
-      near?.clear();
-      tell("disconnect");
+    changed(event) {
+      if (event === "connect") watches.restart();
+      else near?.clear();
+      tell(event);
     },
     event(requestId, reader) {
       if (requestId !== trackRequestId) return watches.onEvents(requestId, reader);
@@ -46,6 +42,7 @@ export function openChannel(options: ClientOptions, timeoutMs: number, tell: Tel
       else for (const id of ids) near?.drop(id);
     },
   });
+  const watches: Watches = new Watches(connection);
   return { connection, near, watches, release: () => connection.close() };
 }
 

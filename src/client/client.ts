@@ -16,21 +16,17 @@ import {
   encodeDestroyAll,
   encodeGet,
   encodeHello,
-  encodeIncrement,
   encodeList,
-  encodeLock,
   encodePatch,
-  encodePlain,
   encodeRotate,
   encodeStore,
-  encodeTake,
   encodeTouch,
   type PackedAttribute,
 } from "../local/protocol/request-encoder.ts";
-import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
+import type { PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically, requestLikePlain } from "./atomic-request.ts";
-import { type Channel, type ConnectionEvent, openChannel, shareChannel } from "./channel.ts";
-import { Connection, type Encode } from "./connection.ts";
+import { type Channel, openChannel, shareChannel } from "./channel.ts";
+import { Connection, type ConnectionEvent, type Encode, flatRequest } from "./connection.ts";
 import { closedError, malformedReply, SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
@@ -137,7 +133,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * across the cluster, unless the call names `ack`, `ackTimeoutMs` or `atomic: false`.
    */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
-    return this.#store(Verb.create, { id, attributes, options });
+    const store = storeRequest(Verb.create, id, attributes, options, this.#timeoutMs);
+    return this.#write("create", [id], encodeStore, store, store.attributes);
   }
 
   /**
@@ -176,7 +173,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * stored and `applied` is false: only `create` can reuse its id.
    */
   async set(id: string, attributes: object, options: SessionOptions = {}): Promise<WriteResult> {
-    const result = await this.#store(Verb.set, { id, attributes, options });
+    const store = storeRequest(Verb.set, id, attributes, options, this.#timeoutMs);
+    const result = await this.#write("set", [id], encodeStore, store, store.attributes);
     return result.applied ? result : { ...result, reason: "destroyed" };
   }
 
@@ -240,9 +238,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * missing attribute counts as 0, and a missing session is created.
    */
   async increment(id: string, name: string, options: IncrementOptions = {}): Promise<number> {
-    const request = incrementRequest(id, name, options);
-    const encode: Encode = (writer, requestId) => encodeIncrement(writer, requestId, request);
-    return this.#atomically("increment", id, encode, decodeCountReply);
+    return this.#atomically("increment", id, incrementRequest(id, name, options), decodeCountReply);
   }
 
   /**
@@ -253,13 +249,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     id: string,
   ): Promise<Session<T> | undefined> {
     requireId(id);
-    const encode: Encode = (writer, requestId) => encodeTake(writer, requestId, id);
-    return this.#atomically(
-      "take",
-      id,
-      encode,
-      (reader) => decodeSession(id, reader) as Session<T>,
-    );
+    const decode = (reader: MsgpackReader) => decodeSession(id, reader) as Session<T>;
+    return this.#atomically("take", id, flatRequest(Verb.take, id), decode);
   }
 
   /** Acquires a cluster-wide lock and returns it, or returns undefined if it is already held. */
@@ -316,7 +307,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   async watch(options: WatchOptions, listener: (event: SessionEvent) => void): Promise<Watch> {
     const prefix = watchedPrefix(options, listener);
     if (this.#closing !== undefined) throw closedError();
-    return this.#channel.watches.add(this.#connection, this, prefix, listener);
+    return this.#channel.watches.add(this, prefix, listener);
   }
 
   /**
@@ -391,7 +382,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#closing ??= new Promise((resolve) => {
       this.#channel.release();
       // Other clients may go on using the connection.
-      this.#channel.watches.closeAll(this.#connection, this);
+      this.#channel.watches.closeAll(this);
       this.#connection = Connection.closed();
       process.nextTick(resolve);
     });
@@ -408,17 +399,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   #ask<T>(operation: string, verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
-    const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, verb);
-    return traced(operation, () => this.#connection.request(encode, decode));
-  }
-
-  #store(
-    verb: typeof Verb.create | typeof Verb.set,
-    session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
-  ): Promise<WriteResult> {
-    const store = storeRequest(verb, session, this.#timeoutMs);
-    const operation = verb === Verb.create ? "create" : "set";
-    return this.#write(operation, [store.id], encodeStore, store, store.attributes);
+    return traced(operation, () => this.#connection.request(flatRequest(verb), decode));
   }
 
   /**
@@ -473,10 +454,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     }
   }
 
-  readonly #sendLock = (request: Omit<LockRequest, "requestId">): Promise<boolean> => {
-    const encode: Encode = (writer, requestId) => encodeLock(writer, requestId, request);
-    return this.#atomically("lock", request.id, encode, decodeBooleanReply);
-  };
+  readonly #sendLock = (id: string, request: Encode): Promise<boolean> =>
+    this.#atomically("lock", id, request, decodeBooleanReply);
 
   #fetch(id: string, options: GetOptions): Promise<Session | undefined> {
     checkNames("get()", options, getNames);

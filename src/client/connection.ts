@@ -18,7 +18,7 @@ import {
   decodeReplyHead,
   decodeReportReply,
 } from "../local/protocol/reply-codec.ts";
-import { encodeHello, encodePlain, encodeTrack } from "../local/protocol/request-encoder.ts";
+import { encodeFlat, encodeHello, type Single } from "../local/protocol/request-encoder.ts";
 import { clientVersions, commonVersion, versionMismatch } from "../local/protocol/versions.ts";
 import { connectFailure } from "../local/socket/connect-failure.ts";
 import { isProjectSocket } from "../local/socket/project-files.ts";
@@ -43,6 +43,8 @@ import {
 import { testSidecars } from "./test-sidecars.ts";
 import { unpackReport } from "./values.ts";
 
+export type ConnectionEvent = "connect" | "disconnect";
+
 export interface ConnectionOptions {
   /** If undefined, the default paths are searched before each attempt. */
   readonly path: string | undefined;
@@ -53,15 +55,17 @@ export interface ConnectionOptions {
   readonly isOperator?: boolean;
   /** For how many of the sessions that were read the sidecar reports changes. 0 turns it off. */
   readonly trackCountMax?: number;
-  /** The sidecar has answered the greeting. */
-  connected?(): void;
-  /** The connection broke, or the first attempt to have one failed. */
-  disconnected?(): void;
+  /** The sidecar has answered the greeting, or the connection broke, or the first attempt has failed. */
+  changed?(event: ConnectionEvent): void;
   /** Passes on the events of a watch, or under `trackRequestId` the sessions that have changed. */
   event?(requestId: number, reader: MsgpackReader): void;
 }
 
 export type Encode = (writer: MsgpackWriter, requestId: number) => void;
+
+export function flatRequest(verb: Verb, ...values: readonly Single[]): Encode {
+  return (writer, requestId) => encodeFlat(writer, requestId, verb, ...values);
+}
 
 /** One attempt to connect, and the connection that results from it. */
 interface Link {
@@ -82,11 +86,6 @@ interface Link {
   goneCode?: string | undefined;
 }
 
-interface Waiter {
-  resolve(): void;
-  reject(error: SessioncastError): void;
-}
-
 /**
  * The connection to the sidecar. A request is sent at once if no other is pending, and otherwise in
  * one write with the others of its turn. Replies come in any order.
@@ -105,7 +104,7 @@ export class Connection {
   readonly #writer = new MsgpackWriter();
   readonly #reader = new MsgpackReader();
   readonly #pending: PendingRequests;
-  readonly #waiters: Waiter[] = [];
+  readonly #waiters: { resolve(): void; reject(error: SessioncastError): void }[] = [];
   /** The receive buffer. Each read overwrites it. */
   readonly #incoming = Buffer.allocUnsafeSlow(limits.clientReadBytes);
   /**
@@ -127,7 +126,7 @@ export class Connection {
   /** Requests that were encoded since the last write. */
   #unflushed = 0;
   /** The last event that listeners got, if any. */
-  #announced: "connected" | "disconnected" | undefined;
+  #announced: ConnectionEvent | undefined;
   #failures = 0;
   #reconnectTimer: NodeJS.Timeout | undefined;
   #pingTimer: NodeJS.Timeout | undefined;
@@ -219,7 +218,7 @@ export class Connection {
   async #pingIfWaiting(): Promise<void> {
     // A ping that fails needs no report: the requests that wait fail too.
     if (this.#pending.size > 0 && this.isReady)
-      await this.request(encodePing, decodeNilReply).catch(() => {});
+      await this.request(flatRequest(Verb.ping), decodeNilReply).catch(() => {});
     if (this.#pending.size > 0 || this.#postponed.length > 0) this.#pingSoon();
     else this.#pingTimer = undefined;
   }
@@ -267,7 +266,7 @@ export class Connection {
     // A logout that the app has not awaited must not depend on whether another request was pending.
     this.#flush();
     this.#drop(closedError);
-    if (this.#announced === "connected") this.#announce("disconnected");
+    if (this.#announced === "connect") this.#announce("disconnect");
     this.#resumePostponed();
   }
 
@@ -368,7 +367,7 @@ export class Connection {
       encodeHello(greeting, helloRequestId);
       // Tracking is requested with the greeting, so that it covers the first read.
       const { trackCountMax = 0 } = this.#options;
-      if (trackCountMax > 0) encodeTrack(greeting, trackRequestId, trackCountMax);
+      if (trackCountMax > 0) encodeFlat(greeting, trackRequestId, Verb.track, trackCountMax);
       socket.write(greeting.written());
     });
     let cause: NodeJS.ErrnoException | undefined;
@@ -377,10 +376,12 @@ export class Connection {
     });
     socket.on("close", () => {
       if (this.#link !== link) return;
-      if (link.stage === "ready") this.#expectRestart();
-      if (link.stage === "connecting" && this.#mayAcceptSoon(link, cause?.code))
+      if (link.stage === "ready") {
+        this.#expectRestart();
+        this.#fail(link, () => unavailable("the connection to the sidecar broke", cause));
+      } else if (link.stage === "connecting" && this.#mayAcceptSoon(link, cause?.code))
         this.#queueAgain(link);
-      else this.#fail(link, () => unavailable(this.#breakMessage(link, cause), cause));
+      else this.#fail(link, () => unavailable(connectFailure(link.path, cause?.code), cause));
     });
     this.#holdProcess();
   }
@@ -403,11 +404,6 @@ export class Connection {
       this.#listen(link);
     }, limits.clientReconnectMsMin);
     this.#holdProcess();
-  }
-
-  #breakMessage(link: Link, cause?: NodeJS.ErrnoException): string {
-    if (link.stage === "ready") return "the connection to the sidecar broke";
-    return connectFailure(link.path, cause?.code);
   }
 
   #receive(link: Link, bytes: number): void {
@@ -504,7 +500,7 @@ export class Connection {
     if (this.#options.isOperator && features.includes(operatorFeature)) {
       // This precedes the requests that wait. Its reply is ignored, like that to tracking.
       const writer = new MsgpackWriter();
-      encodePlain(writer, trackRequestId, Verb.operator);
+      encodeFlat(writer, trackRequestId, Verb.operator);
       link.socket.write(writer.written());
     }
     link.stage = "ready";
@@ -516,7 +512,7 @@ export class Connection {
     this.#flush();
     for (const waiter of this.#waiters.splice(0)) waiter.resolve();
     this.#holdProcess();
-    this.#announce("connected");
+    this.#announce("connect");
   }
 
   /** Returns an error if the sidecar has chosen a protocol version that this client cannot use. */
@@ -538,7 +534,7 @@ export class Connection {
     const jitteredMs = delayMs * (0.5 + Math.random() / 2);
     this.#reconnectTimer = setTimeout(() => this.#open(), jitteredMs);
     this.#holdProcess();
-    this.#announce("disconnected");
+    this.#announce("disconnect");
     this.#resumePostponed();
   }
 
@@ -567,11 +563,10 @@ export class Connection {
     this.#pending.rejectAll(error);
   }
 
-  #announce(state: "connected" | "disconnected"): void {
+  #announce(state: ConnectionEvent): void {
     if (this.#announced === state) return;
     this.#announced = state;
-    if (state === "connected") this.#options.connected?.();
-    else this.#options.disconnected?.();
+    this.#options.changed?.(state);
   }
 
   /** An app may end with its connection open, but not while it waits for answers or events. */
@@ -581,8 +576,6 @@ export class Connection {
     else holder?.unref();
   }
 }
-
-const encodePing: Encode = (writer, requestId) => encodePlain(writer, requestId, Verb.ping);
 
 /**
  * Returns the path that the option names. Without one, each attempt to connect looks for the

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { backOffMs } from "../base/back-off.ts";
 import { ErrorCode, lockIdPrefix, Verb } from "../local/protocol/messages.ts";
-import type { LockRequest } from "../local/protocol/requests.ts";
+import { type Encode, flatRequest } from "./connection.ts";
 import { SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { checkNames, type Duration, durationOption, wrongOption } from "./option-values.ts";
@@ -25,7 +25,7 @@ export interface Lock {
   release(): Promise<boolean>;
 }
 
-type Send = (request: Omit<LockRequest, "requestId">) => Promise<boolean>;
+type Send = (id: string, request: Encode) => Promise<boolean>;
 
 const ttlBounds = { min: 1, max: limits.timerMsMax };
 
@@ -131,8 +131,8 @@ class HeldLock implements Lock {
     });
   }
 
-  #ask(verb: LockRequest["verb"], ttlMs: number): Promise<boolean> {
-    return this.#send({ verb, id: this.#id, holder: this.#holder, ttlMs });
+  #ask(verb: Verb, ttlMs: number): Promise<boolean> {
+    return this.#send(this.#id, flatRequest(verb, this.#id, this.#holder, ttlMs));
   }
 
   /** The time counts from the request, so the lock ends here before it ends in the cluster. */
@@ -154,7 +154,7 @@ function ttlOf({ ttlMs = limits.lockTtlMsDefault }: LockOptions): number {
 }
 
 /** The holder is packed like any value, so that `get` can show a lock. */
-function newHolder(): string {
+function newHolder(): Uint8Array {
   const { attributes } = packAttributes({ holder: randomBytes(16).toString("base64url") });
-  return Buffer.concat(attributes.map(({ bytes }) => bytes)).toString("latin1");
+  return Buffer.concat(attributes.map(({ bytes }) => bytes));
 }

@@ -2,7 +2,6 @@ import { limits as frameLimits } from "../local/protocol/limits.ts";
 import { Verb } from "../local/protocol/messages.ts";
 import type {
   encodeDestroyAll,
-  encodeIncrement,
   encodeList,
   encodePatch,
   encodeStore,
@@ -10,6 +9,7 @@ import type {
   WriteExtras,
 } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
+import { type Encode, flatRequest } from "./connection.ts";
 import { invalid } from "./errors.ts";
 import { checkNames, countOption, durationOption, wrongOption } from "./option-values.ts";
 import type {
@@ -44,10 +44,11 @@ export interface Write extends WriteExtras {
 
 export function storeRequest(
   verb: typeof Verb.create | typeof Verb.set,
-  session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
+  id: string,
+  attributes: object,
+  options: CreateOptions,
   clientTimeoutMs: number,
 ): Parameters<typeof encodeStore>[2] & Write {
-  const { id, attributes, options } = session;
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
@@ -108,18 +109,15 @@ export function touchRequest(
   return { id, idleMs, ack: ackOf(options, clientTimeoutMs, "local") };
 }
 
-export function incrementRequest(
-  id: string,
-  name: string,
-  options: IncrementOptions,
-): Parameters<typeof encodeIncrement>[2] {
+export function incrementRequest(id: string, name: string, options: IncrementOptions): Encode {
   requireId(id);
   requireText("the name of the counter", name);
   requireName(name);
   checkNames("increment()", options, ["by", "idleMs", "absoluteMs"]);
   const { by = 1 } = options;
   if (!Number.isSafeInteger(by)) throw wrongOption("by", by, "a whole number");
-  return { id, name, by, lifetime: lifetimeOf(options) };
+  const { idleMs, absoluteMs } = lifetimeOf(options);
+  return flatRequest(Verb.increment, id, name, by, idleMs, absoluteMs);
 }
 
 export function listRequest(options: ListOptions): Parameters<typeof encodeList>[2] {

@@ -1,23 +1,12 @@
+import { Verb } from "../local/protocol/messages.ts";
 import {
   decodeExportReply,
-  type ImportOutcomes,
   type StatePiece,
+  type StateReport,
 } from "../local/protocol/reply-codec.ts";
-import { encodeExport, encodeImport } from "../local/protocol/request-encoder.ts";
 import { decodeReport } from "./client.ts";
-import { Connection } from "./connection.ts";
+import { Connection, flatRequest } from "./connection.ts";
 import { limits } from "./limits.ts";
-
-/** What a sidecar says of a file that it merges. */
-export interface Imported extends ImportOutcomes {
-  readonly records: number;
-  readonly withoutRoom: number;
-  readonly damagedBytes: number;
-  readonly isWhole: boolean;
-  /** Who may still lack the sessions. Only the end of the file has these two, from 0.12.0 on. */
-  readonly lacking?: readonly string[];
-  readonly leavesLeft?: number;
-}
 
 /**
  * Copies all sessions of a sidecar into a file, and such a file into a sidecar. It stays sealed on
@@ -34,13 +23,10 @@ export class StateStream {
   async *take(): AsyncGenerator<StatePiece> {
     let job = 0;
     for (;;) {
-      const piece = await this.#connection.request(
-        (writer, requestId) => encodeExport(writer, requestId, job),
-        (reader) => {
-          const reply = decodeExportReply(reader);
-          return { ...reply, bytes: Buffer.from(reply.bytes) };
-        },
-      );
+      const piece = await this.#connection.request(flatRequest(Verb.exportState, job), (reader) => {
+        const reply = decodeExportReply(reader);
+        return { ...reply, bytes: Buffer.from(reply.bytes) };
+      });
       if (piece.bytes.length === 0) return;
       job = piece.job;
       yield piece;
@@ -51,16 +37,14 @@ export class StateStream {
   async give(
     pieces: AsyncIterable<Uint8Array>,
     evenOld: boolean,
-    told: (imported: Imported) => void,
-  ): Promise<Imported> {
+    told: (imported: StateReport) => void,
+  ): Promise<StateReport> {
     let job = 0;
-    const send = async (bytes: Uint8Array): Promise<Imported> => {
-      const report = await this.#connection.request(
-        (writer, requestId) => encodeImport(writer, requestId, { job, evenOld, bytes }),
-        decodeReport,
-      );
+    const send = async (bytes: Uint8Array): Promise<StateReport> => {
+      const request = flatRequest(Verb.importState, job, evenOld, bytes);
+      const report = await this.#connection.request(request, decodeReport);
       job = Number(report.job);
-      return report as object as Imported;
+      return report as object as StateReport;
     };
     for await (const piece of pieces) {
       for (let at = 0; at < piece.length; at += limits.statePieceBytes) {

@@ -1,11 +1,11 @@
 import { codeOf } from "../base/error-code.ts";
 import { decodeWatchEvents } from "../local/protocol/event-codec.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { EventKind } from "../local/protocol/messages.ts";
+import { EventKind, Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeBooleanReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
-import { encodeUnwatch, encodeWatch } from "../local/protocol/request-encoder.ts";
-import type { Connection } from "./connection.ts";
+import { encodeFlat } from "../local/protocol/request-encoder.ts";
+import { type Connection, flatRequest } from "./connection.ts";
 import { invalid, isUnavailable } from "./errors.ts";
 import { limits } from "./limits.ts";
 
@@ -55,18 +55,18 @@ interface Feed {
 /** The watches of all clients of one connection, set up again after each reconnect. */
 export class Watches {
   readonly #feeds = new Map<string, Feed>();
+  readonly #connection: Connection;
 
-  async add(
-    connection: Connection,
-    client: object,
-    prefix: string,
-    listener: (event: SessionEvent) => void,
-  ): Promise<Watch> {
-    const feed = this.#feeds.get(prefix) ?? this.#open(connection, prefix);
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  async add(client: object, prefix: string, listener: Watcher["listener"]): Promise<Watch> {
+    const feed = this.#feeds.get(prefix) ?? this.#open(prefix);
     const watcher = { client, listener };
-    const close = () => this.#close(connection, feed, watcher);
+    const close = () => this.#close(feed, watcher);
     feed.watchers.add(watcher);
-    connection.hold();
+    this.#connection.hold();
     await feed.starting?.catch((error) => {
       if (isUnavailable(error)) return;
       void close();
@@ -75,15 +75,15 @@ export class Watches {
     return { close };
   }
 
-  closeAll(connection: Connection, client: object): void {
+  closeAll(client: object): void {
     for (const feed of this.#feeds.values())
       for (const watcher of feed.watchers)
-        if (watcher.client === client) void this.#close(connection, feed, watcher);
+        if (watcher.client === client) void this.#close(feed, watcher);
   }
 
   /** Sets up all watches on a new connection, and tells each that it may have missed events. */
-  restart(connection: Connection): void {
-    for (const feed of this.#feeds.values()) this.#resume(connection, feed);
+  restart(): void {
+    for (const feed of this.#feeds.values()) this.#resume(feed);
   }
 
   onEvents(requestId: number, reader: MsgpackReader): void {
@@ -94,41 +94,41 @@ export class Watches {
     }
   }
 
-  #open(connection: Connection, prefix: string): Feed {
+  #open(prefix: string): Feed {
     const countMax = frameLimits.watchesPerClientMax;
     if (this.#feeds.size >= countMax)
       throw invalid(`a connection can watch at most ${countMax} different prefixes`);
     const feed: Feed = { prefix, watchers: new Set() };
     this.#feeds.set(prefix, feed);
-    feed.starting = this.#start(connection, feed);
+    feed.starting = this.#start(feed);
     return feed;
   }
 
-  #resume(connection: Connection, feed: Feed): void {
+  #resume(feed: Feed): void {
     // A request that still waits goes to the new connection.
     if (feed.starting !== undefined || feed.watchers.size === 0) return;
     clearTimeout(feed.retryTimer);
-    feed.starting = this.#start(connection, feed);
+    feed.starting = this.#start(feed);
     feed.starting.then(
       () => tell(feed, "missed", ""),
       () => {},
     );
   }
 
-  async #start(connection: Connection, feed: Feed): Promise<void> {
+  async #start(feed: Feed): Promise<void> {
     try {
-      await connection.request((writer, requestId) => {
+      await this.#connection.request((writer, requestId) => {
         // The id is noted now, since events may follow the reply in the same read.
         feed.requestId = requestId;
-        encodeWatch(writer, requestId, feed.prefix);
+        encodeFlat(writer, requestId, Verb.watch, feed.prefix);
       }, decodeNilReply);
-      if (feed.watchers.size === 0) void end(connection, feed);
+      if (feed.watchers.size === 0) void this.#end(feed);
     } catch (error) {
       // The sidecar may still set up a watch whose request has timed out.
-      if (codeOf(error) === "SESSIONCAST_TIMEOUT") void end(connection, feed);
+      if (codeOf(error) === "SESSIONCAST_TIMEOUT") void this.#end(feed);
       feed.requestId = undefined;
       // The retry is for a timeout or a refusal. A new connection sets up all watches anyway.
-      const retry = () => this.#resume(connection, feed);
+      const retry = () => this.#resume(feed);
       feed.retryTimer = setTimeout(retry, limits.clientReconnectMsMax).unref();
       throw error;
     } finally {
@@ -136,24 +136,24 @@ export class Watches {
     }
   }
 
-  async #close(connection: Connection, feed: Feed, watcher: Watcher): Promise<void> {
+  async #close(feed: Feed, watcher: Watcher): Promise<void> {
     if (!feed.watchers.delete(watcher)) return;
-    connection.release();
+    this.#connection.release();
     if (feed.watchers.size > 0) return;
     this.#feeds.delete(feed.prefix);
-    await end(connection, feed);
+    await this.#end(feed);
   }
-}
 
-/** Ends the watch in the sidecar. Without a connection there is nothing to end. */
-async function end(connection: Connection, feed: Feed): Promise<void> {
-  const watch = feed.requestId;
-  // A watch that waits for the greeting is ended after its answer.
-  if (watch === undefined || !connection.isReady) return;
-  feed.requestId = undefined;
-  await connection
-    .request((writer, requestId) => encodeUnwatch(writer, requestId, watch), decodeBooleanReply)
-    .catch(() => false);
+  /** Ends the watch in the sidecar. Without a connection there is nothing to end. */
+  async #end(feed: Feed): Promise<void> {
+    const watch = feed.requestId;
+    // A watch that waits for the greeting is ended after its answer.
+    if (watch === undefined || !this.#connection.isReady) return;
+    feed.requestId = undefined;
+    await this.#connection
+      .request(flatRequest(Verb.unwatch, watch), decodeBooleanReply)
+      .catch(() => false);
+  }
 }
 
 /** Calls the listeners after the socket's read has finished, so that their exceptions reach the app. */

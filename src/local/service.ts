@@ -22,13 +22,12 @@ import type { Support } from "../core/membership/membership.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { OwnerOutcome, OwnerQuery } from "../core/reads/owner-search.ts";
-import type { Undelivered } from "../core/reconcile/delivery.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { InUseMarks } from "../core/store/eviction/records-in-use.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { RefusalReason } from "./protocol/messages.ts";
-import type { ImportOutcomes, KeyNames, StatePiece } from "./protocol/reply-codec.ts";
+import type { KeyNames, StatePiece, StateReport } from "./protocol/reply-codec.ts";
 
 /**
  * The commands that the local socket offers. The `daemon` folder implements them with the replica. No
@@ -195,10 +194,9 @@ export interface BackingService {
   /** Calls back, at once or later, when this node's writes so far are stored or have failed to be. */
   flush(done: () => void): void;
   /** Calls back later. A scan shows all writes that were answered before its start. */
-  scan(query: StoredQuery, done: (page: StoredPage | ScanFailure) => void): void;
+  scan(query: ScanQuery, done: (page: StoredPage | ScanFailure) => void): void;
 }
 
-export type StoredQuery = ScanQuery;
 export type ScanFailure = Extract<ScanOutcome, string>;
 
 export interface StoredPage extends Omit<ScanPage, "records"> {
@@ -259,17 +257,6 @@ export interface Lease {
    * is not certain, the next holder may not have seen them, so the client must not rely on it.
    */
   release(done: (isCertain: boolean, peers: number) => void): void;
-}
-
-/** What has become of a file so far. */
-export interface StateReport extends Readonly<ImportOutcomes>, Partial<Undelivered> {
-  readonly job: number;
-  readonly records: number;
-  /** How many records were left out or evicted for lack of room. */
-  readonly withoutRoom: number;
-  readonly damagedBytes: number;
-  /** Whether the file was written to its end, and all of it was read. */
-  readonly isWhole: boolean;
 }
 
 export interface HelloReply {

@@ -3,16 +3,17 @@
 import { lru } from "../base/lru.ts";
 import { ownerName } from "../base/stored-names.ts";
 import { limits } from "../core/backing/limits.ts";
+import type { ScanQuery } from "../core/backing/scans.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import { isOfImport, isOfRedisClient } from "./redis/sessions/record-origins.ts";
-import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
+import type { BackingService, ScanFailure, StoredPage } from "./service.ts";
 
 /** Scans from the start for as long as `onPage` returns true. `done` gets the last page. */
 export function scanAll(
   backing: BackingService,
-  query: Pick<StoredQuery, "owner" | "onLoaded">,
+  query: Pick<ScanQuery, "owner" | "onLoaded">,
   onPage: (page: StoredPage) => boolean,
   done: (last: StoredPage | ScanFailure) => void,
   cursor = "",

@@ -11,22 +11,15 @@ import {
   encodeCall,
   encodeDestroy,
   encodeDestroyAll,
-  encodeExport,
+  encodeFlat,
   encodeGet,
   encodeHello,
-  encodeImport,
-  encodeIncrement,
   encodeList,
-  encodeLock,
   encodePatch,
-  encodePlain,
   encodeRotate,
   encodeStore,
-  encodeTake,
   encodeTouch,
-  encodeTrack,
-  encodeUnwatch,
-  encodeWatch,
+  type Single,
 } from "../../src/local/protocol/request-encoder.ts";
 import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
 import { limits } from "../support/limits.ts";
@@ -112,8 +105,8 @@ const stamp = { time: 911_812_147_200_000, tag: 305_441_741 };
 /** One of each, all about a few sessions. */
 export const requests: readonly Write[] = [
   (writer) => encodeHello(writer, 1, { lowest: 1, highest: 3 }),
-  (writer) => encodeTrack(writer, 2, 10),
-  (writer) => encodeWatch(writer, 3, "s"),
+  (writer) => encodeFlat(writer, 2, Verb.track, 10),
+  (writer) => encodeFlat(writer, 3, Verb.watch, "s"),
   (writer) =>
     encodeStore(writer, 4, { verb: Verb.create, id: "s-1", attributes, lifetime, owner: "ada" }),
   (writer) =>
@@ -125,27 +118,28 @@ export const requests: readonly Write[] = [
   (writer) => encodeTouch(writer, 10, { id: "s-1", idleMs: 5_000 }),
   (writer) => encodeRotate(writer, 11, { id: "s-1", newId: "s-2", ack }),
   (writer) => encodeList(writer, 12, { prefix: "s", owner: "ada", limit: 9, cursor: "s-1" }),
-  (writer) => encodePlain(writer, 13, Verb.count),
-  (writer) => encodePlain(writer, 14, Verb.stats),
-  (writer) => encodePlain(writer, 15, Verb.ping),
+  (writer) => encodeFlat(writer, 13, Verb.count),
+  (writer) => encodeFlat(writer, 14, Verb.stats),
+  (writer) => encodeFlat(writer, 15, Verb.ping),
   (writer) => encodeDestroyAll(writer, 16, { owner: "ada", except: "s-9" }),
   (writer) => encodeDestroy(writer, 17, { id: "s-2" }),
-  (writer) => encodeUnwatch(writer, 18, 3),
-  (writer) => encodePlain(writer, 19, Verb.reloadKeys),
+  (writer) => encodeFlat(writer, 18, Verb.unwatch, 3),
+  (writer) => encodeFlat(writer, 19, Verb.reloadKeys),
   (writer) => encodeCall(writer, 41, { name: "survey", json: "" }),
   (writer) => encodeCall(writer, 20, { name: "preload", json: '{"job":7,"mayLoad":true}' }),
-  (writer) => encodeExport(writer, 21, 0),
-  (writer) => encodeImport(writer, 22, { job: 1, evenOld: true, bytes: Buffer.alloc(9) }),
-  (writer) => encodeIncrement(writer, 23, { id: "s-1", name: "cart", by: -3, lifetime }),
-  (writer) => encodeLock(writer, 24, { verb: Verb.lock, id: "s-3", holder: "me", ttlMs: 900 }),
-  (writer) => encodeLock(writer, 25, { verb: Verb.extendLock, id: "s-3", holder: "me", ttlMs: 0 }),
+  (writer) => encodeFlat(writer, 21, Verb.exportState, 0),
+  (writer) => encodeFlat(writer, 22, Verb.importState, 1, true, Buffer.alloc(9)),
+  (writer) =>
+    encodeFlat(writer, 23, Verb.increment, "s-1", "cart", -3, lifetime.idleMs, lifetime.absoluteMs),
+  (writer) => encodeFlat(writer, 24, Verb.lock, "s-3", Buffer.from("me"), 900),
+  (writer) => encodeFlat(writer, 25, Verb.extendLock, "s-3", Buffer.from("me"), 0),
   (writer) =>
     encodePatch(writer, 26, { id: "s-1", set: [], unset: [], ifStamp: stamp, atomic: true }),
   (writer) => {
     const update = { ifMark: "sessioncast.savedBy:" };
     encodeStore(writer, 47, { verb: Verb.set, id: "s-1", attributes: [], lifetime, update });
   },
-  (writer) => encodeTake(writer, 27, "s-1"),
+  (writer) => encodeFlat(writer, 27, Verb.take, "s-1"),
   (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
@@ -180,6 +174,10 @@ function ownerOf(values: readonly NamedValue[]): string | undefined {
 /** The request as our own client would write it. */
 function rewrite(request: Request): Write {
   const { requestId } = request;
+  const flat =
+    (verb: Verb, ...values: Single[]) =>
+    (writer: MsgpackWriter) =>
+      encodeFlat(writer, requestId, verb, ...values);
   switch (request.verb) {
     case Verb.hello:
       return (writer) => encodeHello(writer, requestId, request.versions);
@@ -215,29 +213,29 @@ function rewrite(request: Request): Write {
       const owner = Buffer.from(request.owner, "latin1").toString();
       return (writer) => encodeDestroyAll(writer, requestId, { ...request, owner });
     }
-    case Verb.increment:
-      return (writer) => encodeIncrement(writer, requestId, request);
+    case Verb.increment: {
+      const { verb, id, name, by, lifetime } = request;
+      return flat(verb, id, name, by, lifetime.idleMs, lifetime.absoluteMs);
+    }
     case Verb.take:
-      return (writer) => encodeTake(writer, requestId, request.id);
+      return flat(Verb.take, request.id);
     case Verb.lock:
     case Verb.extendLock:
-      return (writer) => encodeLock(writer, requestId, request);
+      return flat(request.verb, request.id, Buffer.from(request.holder, "latin1"), request.ttlMs);
     case Verb.watch:
-      return (writer) => encodeWatch(writer, requestId, request.prefix);
+      return flat(Verb.watch, request.prefix);
     case Verb.unwatch:
-      return (writer) => encodeUnwatch(writer, requestId, request.watch);
+      return flat(Verb.unwatch, request.watch);
     case Verb.track:
-      return (writer) => encodeTrack(writer, requestId, request.countMax);
+      return flat(Verb.track, request.countMax);
     case Verb.call:
       return (writer) => encodeCall(writer, requestId, request);
     case Verb.exportState:
-      return (writer) => encodeExport(writer, requestId, request.job);
-    case Verb.importState: {
-      const piece = { ...request, bytes: Buffer.from(request.bytes, "latin1") };
-      return (writer) => encodeImport(writer, requestId, piece);
-    }
+      return flat(Verb.exportState, request.job);
+    case Verb.importState:
+      return flat(request.verb, request.job, request.evenOld, Buffer.from(request.bytes, "latin1"));
     default:
-      return (writer) => encodePlain(writer, requestId, request.verb);
+      return flat(request.verb);
   }
 }
 

@@ -35,22 +35,14 @@ import {
   encodeCall,
   encodeDestroy,
   encodeDestroyAll,
-  encodeExport,
+  encodeFlat,
   encodeGet,
   encodeHello,
-  encodeImport,
-  encodeIncrement,
   encodeList,
-  encodeLock,
   encodePatch,
-  encodePlain,
   encodeRotate,
   encodeStore,
-  encodeTake,
   encodeTouch,
-  encodeTrack,
-  encodeUnwatch,
-  encodeWatch,
 } from "../../src/local/protocol/request-encoder.ts";
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -152,21 +144,21 @@ test("all other requests round-trip", async () => {
         verb: Verb.call,
         ...call,
       });
-      both((writer) => encodeExport(writer, requestId, 7), {
+      both((writer) => encodeFlat(writer, requestId, Verb.exportState, 7), {
         requestId,
         verb: Verb.exportState,
         job: 7,
       });
       const bytes = Buffer.from(id);
       const piece = { job: 0, evenOld: true, bytes };
-      both((writer) => encodeImport(writer, requestId, piece), {
+      both((writer) => encodeFlat(writer, requestId, Verb.importState, 0, true, bytes), {
         requestId,
         verb: Verb.importState,
         ...piece,
         bytes: bytes.toString("latin1"),
       });
       for (const verb of [Verb.count, Verb.stats, Verb.ping, Verb.reloadKeys]) {
-        both((writer) => encodePlain(writer, requestId, verb), { requestId, verb });
+        both((writer) => encodeFlat(writer, requestId, verb), { requestId, verb });
       }
       both((writer) => encodeTouch(writer, requestId, { id, idleMs, ack }), {
         requestId,
@@ -254,17 +246,17 @@ test("lists, options, watches and the remaining messages round-trip", async () =
         owner: Buffer.from(id).toString("latin1"),
         except: owner,
       });
-      both((writer) => encodeWatch(writer, requestId, id), {
+      both((writer) => encodeFlat(writer, requestId, Verb.watch, id), {
         requestId,
         verb: Verb.watch,
         prefix: id,
       });
-      both((writer) => encodeUnwatch(writer, requestId, limit), {
+      both((writer) => encodeFlat(writer, requestId, Verb.unwatch, limit), {
         requestId,
         verb: Verb.unwatch,
         watch: limit,
       });
-      both((writer) => encodeTrack(writer, requestId, limit), {
+      both((writer) => encodeFlat(writer, requestId, Verb.track, limit), {
         requestId,
         verb: Verb.track,
         countMax: limit,
@@ -282,15 +274,19 @@ test("atomic requests round-trip", async () => {
     fc.property(requestIds, names, names, fc.maxSafeInteger(), times, ttls, writes, (...drawn) => {
       const [requestId, id, name, by, idleMs, ttlMs, ifStamp] = drawn;
       const step = { id, name, by, lifetime: { idleMs, absoluteMs: ttlMs } };
-      both((writer) => encodeIncrement(writer, requestId, step), {
+      both((writer) => encodeFlat(writer, requestId, Verb.increment, id, name, by, idleMs, ttlMs), {
         requestId,
         verb: Verb.increment,
         ...step,
       });
-      both((writer) => encodeTake(writer, requestId, id), { requestId, verb: Verb.take, id });
+      both((writer) => encodeFlat(writer, requestId, Verb.take, id), {
+        requestId,
+        verb: Verb.take,
+        id,
+      });
       for (const verb of [Verb.lock, Verb.extendLock]) {
         const lock = { requestId, verb, id, holder: Buffer.from(name).toString("latin1"), ttlMs };
-        both((writer) => encodeLock(writer, requestId, lock), lock);
+        both((writer) => encodeFlat(writer, requestId, verb, id, Buffer.from(name), ttlMs), lock);
       }
       const patch = { id, set: [], unset: [], ifStamp, ack: undefined, atomic: true } as const;
       both((writer) => encodePatch(writer, requestId, patch), {

@@ -1,5 +1,5 @@
-import type { ConnectionEvent } from "../../client/channel.ts";
 import type { Client } from "../../client/connect.ts";
+import type { ConnectionEvent } from "../../client/connection.ts";
 import { WeakListeners } from "../../client/weak-listeners.ts";
 
 const listenersOf = new WeakMap<Client, WeakListeners<ConnectionEvent>>();

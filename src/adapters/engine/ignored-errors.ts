@@ -1,14 +1,15 @@
 /** Handlers for `catch` that turn one kind of error into undefined, and rethrow all others. */
 import { codeOf } from "../../base/error-code.ts";
-import { isUnavailable } from "../../client/connect.ts";
+import { isUnavailable, type SessioncastErrorCode } from "../../client/connect.ts";
 
-export function ignoreConflict(error: unknown): undefined {
-  if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
+export function ignoring(...codes: SessioncastErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!codes.some((code) => code === codeOf(error))) throw error;
+  };
 }
 
-export function ignoreTooLarge(error: unknown): undefined {
-  if (codeOf(error) !== "SESSIONCAST_TOO_LARGE") throw error;
-}
+export const ignoreConflict = ignoring("SESSIONCAST_CONFLICT");
+export const ignoreTooLarge = ignoring("SESSIONCAST_TOO_LARGE");
 
 export function ignoreOutage(error: unknown): undefined {
   if (!isUnavailable(error)) throw error;

@@ -1,24 +1,16 @@
 import { sinceName } from "../../base/stored-names.ts";
-import type { Client, Session } from "../../client/connect.ts";
+import type { Session } from "../../client/connect.ts";
 import { durationOption } from "../../client/option-values.ts";
 import { tagOf } from "../login/rotations.ts";
 import { ackLocal } from "./acks.ts";
 import { type Attributes, valuesOf } from "./attributes.ts";
 import { ignoreTooLarge } from "./ignored-errors.ts";
-import type { Namespace } from "./namespace.ts";
 import { withoutOverflow } from "./overflow.ts";
-import type { Owners } from "./owners.ts";
-import type { SessionSource } from "./session-source.ts";
+import type { SessionSource, SourceParts } from "./session-source.ts";
 import type { Owner, Snapshot } from "./snapshot.ts";
 import type { StoreSettings } from "./store-options.ts";
 
-interface Parts {
-  readonly client: Client;
-  readonly sessions: Namespace;
-  readonly owners: Owners;
-  readonly source: SessionSource;
-}
-
+type Parts = SourceParts & { readonly source: SessionSource };
 type Held = { readonly id: string; readonly snapshot: Snapshot };
 type Save = { attributes: Attributes; idleMs: number; owner: Owner | undefined };
 const never = Number.POSITIVE_INFINITY;

@@ -1,12 +1,8 @@
+import { codeOf } from "../../base/error-code.ts";
 import { storeMarkName } from "../../base/stored-names.ts";
-import {
-  type AckOptions,
-  type Client,
-  type Session,
-  SessioncastError,
-} from "../../client/connect.ts";
+import type { Client, ListOptions, Session, SessionList } from "../../client/connect.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { ofLogins, onlyUnprefixed, withKinds } from "../../client/store-switches.ts";
+import { ofLogins, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
 
@@ -86,29 +82,6 @@ export class Namespace {
     return this.prefix === "" ? owner : `${this.prefix}:${owner}`;
   }
 
-  /** The sidecar counts if it can, since a read makes a crawler's session look like a returning user's. */
-  async count(): Promise<number> {
-    if (this.prefix !== "") return this.#countByReading();
-    const client: { count(only?: symbol): Promise<number> } = this.#client;
-    return client.count(onlyUnprefixed);
-  }
-
-  async #countByReading(): Promise<number> {
-    let count = 0;
-    for await (const sessions of this.ownPages()) count += sessions.length;
-    return count;
-  }
-
-  async *each(): AsyncGenerator<Session> {
-    for await (const sessions of this.ownPages()) yield* sessions;
-  }
-
-  async clear(options: AckOptions): Promise<void> {
-    for await (const sessions of this.ownPages()) {
-      await Promise.all(sessions.map(({ id }) => this.#client.destroy(this.idOf(id), options)));
-    }
-  }
-
   /** Yields the store's sessions one page at a time, with the prefix removed from their ids. */
   async *ownPages({
     owner,
@@ -130,18 +103,23 @@ export class Namespace {
     }
   }
 
-  /** Lists ids one page at a time, since a node may hold a million. */
   async *pages(prefix: string, owner?: string): AsyncGenerator<Page> {
-    let cursor: string | undefined;
-    do {
-      // No key of Redis has an owner.
-      const options = { prefix, owner, cursor, limit: pageMax, [withKinds]: owner === undefined };
-      const page = await this.#client.list(options);
+    // No key of Redis has an owner.
+    for await (const page of this.#list({ prefix, owner, [withKinds]: owner === undefined })) {
       const listed: readonly { readonly id: string; readonly isKey?: boolean }[] = page.sessions;
       yield {
         natives: listed.filter(({ isKey }) => !isKey).map(({ id }) => id),
         keys: listed.filter(({ isKey }) => isKey).map(({ id }) => id),
       };
+    }
+  }
+
+  /** Lists one page at a time, since a node may hold a million ids. */
+  async *#list(options: ListOptions & Record<symbol, boolean>): AsyncGenerator<SessionList> {
+    let cursor: string | undefined;
+    do {
+      const page = await this.#client.list({ ...options, cursor, limit: pageMax });
+      yield page;
       cursor = page.cursor;
     } while (cursor !== undefined);
   }
@@ -159,14 +137,10 @@ export class Namespace {
         else if (session?.owner === owner || session?.stamp === "")
           found.sessions.push({ ...session, startedAt });
       };
-      let cursor: string | undefined;
-      do {
-        const options = { owner, cursor, limit: pageMax, [ofLogins]: true };
-        const page = await this.#client.list(options);
+      for await (const page of this.#list({ owner, [ofLogins]: true })) {
         found.complete &&= Reflect.get(page, "complete") === true;
         await Promise.all(page.sessions.map(read));
-        cursor = page.cursor;
-      } while (cursor !== undefined);
+      }
     }
     return found;
   }
@@ -176,7 +150,7 @@ export class Namespace {
     try {
       return await this.#client.get(id, ownCopy);
     } catch (error) {
-      if (!(error instanceof SessioncastError) || error.code !== "SESSIONCAST_INVALID") throw error;
+      if (codeOf(error) !== "SESSIONCAST_INVALID") throw error;
       return { id, attributes: {}, stamp: "", expiresAt: undefined, owner: undefined };
     }
   }

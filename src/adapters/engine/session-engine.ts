@@ -10,13 +10,13 @@ import {
   sinceName,
   storeMarkName,
 } from "../../base/stored-names.ts";
-import type { ConnectionEvent } from "../../client/channel.ts";
 import {
   Client,
   type DestroyAllResult,
   isUnavailable,
   type Session,
 } from "../../client/connect.ts";
+import type { ConnectionEvent } from "../../client/connection.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { Cutoff } from "../login/cutoff.ts";
 import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
@@ -34,7 +34,7 @@ import { forCheck, hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-m
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
-import { OwnSessions, type SessionSource } from "./session-source.ts";
+import { OwnSessions, type SessionSource, type SourceWrapper } from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
 import { Snapshot, unknownOwner } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
@@ -44,18 +44,6 @@ import { updatesAtOnce } from "./update.ts";
 
 /** `lost` means that the sidecar was unavailable, and `onUnavailable` lets the request continue. */
 export type Loaded = Session | "none" | "lost";
-
-/** Returns a source that has the store's own sessions, and others. */
-export type SourceWrapper = (
-  own: SessionSource,
-  parts: Pick<SessionEngine, "client" | "sessions" | "owners">,
-) => SessionSource;
-
-/** A session after `move`: its last content under the old id, and its baseline under the new one. */
-interface Moved {
-  readonly stored: Session;
-  readonly baseline: Baseline;
-}
 
 /**
  * Loads, saves and destroys sessions for the stores of all frameworks, and owns their baselines. It
@@ -185,7 +173,7 @@ export class SessionEngine {
     attributes: Map<string, Attribute>,
     idleMs: number,
   ): Baseline {
-    const { attributes: stored, owner } = loaded;
+    const { attributes: stored, owner = null } = loaded;
     if (this.sessions.mark !== undefined && stored[storeMarkName] === this.sessions.mark) {
       attributes.set(storeMarkName, this.sessions.mark);
     }
@@ -193,7 +181,7 @@ export class SessionEngine {
       if (typeof stored[name] === "string") attributes.set(name, stored[name]);
     }
     const snapshot = new Snapshot({
-      stamp: loaded.stamp,
+      loadedStamp: loaded.stamp,
       attributes,
       owner: hasGuessedOwner(loaded) ? unknownOwner : owner,
       ownerMarks: [...ownerMarksIn(loaded).keys()],
@@ -219,10 +207,8 @@ export class SessionEngine {
 
   /** Returns the baseline of the session that replaces a retired one. `loaded` is the request's own. */
   successorOf(old: Baseline, newId: string, loaded: Baseline = old): Baseline {
-    const regenerated = {
-      ...this.rotations.regenerationOf(old, TrackedBaseline.of(old).wasSaved, newId),
-      loadedStamp: loaded.snapshot.loadedStamp ?? loaded.regenerated?.loadedStamp,
-    };
+    const { wasSaved } = TrackedBaseline.of(old);
+    const regenerated = this.rotations.regenerationOf(old, wasSaved, newId, loaded);
     return new TrackedBaseline(newId, "absent", undefined, regenerated);
   }
 
@@ -290,14 +276,14 @@ export class SessionEngine {
 
   /**
    * Moves a session to a new id, with what parallel requests have saved.
-   * Returns undefined if a logout or another login has come first. The client's `rotate` would keep
-   * the absolute deadline, which has to count from the login.
+   * Returns its last content and its new baseline, or undefined if a logout or another login has come
+   * first. The client's `rotate` would keep the absolute deadline, which has to count from the login.
    */
   async move(
     baseline: Baseline,
     newId: string,
     guestValuesOf: (stored: Session) => readonly string[],
-  ): Promise<Moved | undefined> {
+  ): Promise<{ stored: Session; baseline: Baseline } | undefined> {
     const [{ client, sessions }, { id, isNew }] = [this, baseline];
     const idleMs = baseline.snapshot.idleMs ?? this.idleMs;
     const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];

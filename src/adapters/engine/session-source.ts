@@ -1,11 +1,13 @@
 import { codeOf } from "../../base/error-code.ts";
 import { stringName } from "../../base/stored-names.ts";
 import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
+import { onlyUnprefixed } from "../../client/store-switches.ts";
 import type { Ack } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import type { Consistency, Visit } from "./consistency.ts";
 import { type Namespace, type OwnedSessions, ownCopy } from "./namespace.ts";
 import { forRequest, isMixed, readRepaired } from "./owner-marks.ts";
+import type { Owners } from "./owners.ts";
 
 /** A save that the engine wants to make. */
 export interface PlannedSave {
@@ -40,20 +42,25 @@ export interface SessionSource {
   clear(): Promise<void>;
 }
 
-interface Parts {
+/** The parts of the engine with which sessions are read and written. */
+export interface SourceParts {
   readonly client: Client;
   readonly sessions: Namespace;
+  readonly owners: Owners;
   readonly consistency: Consistency | undefined;
   readonly ack: Ack;
 }
 
+/** Returns a source that has the store's own sessions, and others. */
+export type SourceWrapper = (own: SessionSource, parts: SourceParts) => SessionSource;
+
 /** The sessions that a store has written itself, each as separate attributes under the store's id. */
 export class OwnSessions implements SessionSource {
-  readonly #parts: Parts;
+  readonly #parts: SourceParts;
   readonly #onBehind: () => void;
 
   /** `onBehind` is called when a write that a visit's cookie names has not arrived in time. */
-  constructor(parts: Parts, onBehind: () => void) {
+  constructor(parts: SourceParts, onBehind: () => void) {
     this.#parts = parts;
     this.#onBehind = onBehind;
   }
@@ -105,16 +112,24 @@ export class OwnSessions implements SessionSource {
     return this.#parts.sessions.ofOwners(owners);
   }
 
-  each(): AsyncIterable<Session> {
-    return this.#parts.sessions.each();
+  async *each(): AsyncGenerator<Session> {
+    for await (const page of this.#parts.sessions.ownPages()) yield* page;
   }
 
-  count(): Promise<number> {
-    return this.#parts.sessions.count();
+  /** The sidecar counts if it can, since a read makes a crawler's session look like a returning user's. */
+  async count(): Promise<number> {
+    const client: { count(only?: symbol): Promise<number> } = this.#parts.client;
+    if (this.#parts.sessions.prefix === "") return client.count(onlyUnprefixed);
+    let count = 0;
+    for await (const page of this.#parts.sessions.ownPages()) count += page.length;
+    return count;
   }
 
-  clear(): Promise<void> {
-    return this.#parts.sessions.clear(this.#parts.ack);
+  async clear(): Promise<void> {
+    const { client, sessions, ack } = this.#parts;
+    for await (const page of sessions.ownPages()) {
+      await Promise.all(page.map(({ id }) => client.destroy(sessions.idOf(id), ack)));
+    }
   }
 
   #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {

@@ -6,15 +6,13 @@ import type { Inheritance } from "../login/inheritance.ts";
 import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, storedValuesOf } from "./attributes.ts";
-import type { Consistency } from "./consistency.ts";
 import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { MaxLifetime } from "./max-lifetime.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, withOverflow } from "./overflow.ts";
 import { forCheck, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
-import type { Owners } from "./owners.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
-import type { SessionSource } from "./session-source.ts";
+import type { SessionSource, SourceParts } from "./session-source.ts";
 import type { Changes, Owner, Snapshot } from "./snapshot.ts";
 import type { TrackedBaseline } from "./tracked-baseline.ts";
 import { update } from "./update.ts";
@@ -38,15 +36,10 @@ export interface Wanted {
   readonly repeatsCookie?: boolean | undefined;
 }
 
-interface Parts {
-  readonly client: Client;
+interface Parts extends SourceParts {
   readonly source: SessionSource;
-  readonly sessions: Namespace;
-  readonly owners: Owners;
   readonly rotations: Rotations;
   readonly cutoff: Cutoff;
-  readonly consistency: Consistency | undefined;
-  readonly ack: Ack;
   readonly merges: boolean;
   readonly maxLifetime: MaxLifetime | undefined;
 }
@@ -82,12 +75,8 @@ export class SessionWrites {
   /** Stores an entry of a key-value store. Returns false if it was destroyed, and stays so. */
   async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
-    const result = await this.#client.set(
-      this.#sessions.idOf(id),
-      storedValuesOf(attributes),
-      options,
-    );
-    return this.#noteWrite(id, result);
+    const values = storedValuesOf(attributes);
+    return this.#noteWrite(id, await this.#client.set(this.#sessions.idOf(id), values, options));
   }
 
   async touch(baseline: TrackedBaseline, idleMs: number): Promise<void> {
@@ -124,17 +113,15 @@ export class SessionWrites {
     const { attributes, idleMs, owner } = wanted;
     baseline.note("creating");
     const changes = { set: attributes, unset: [], owner };
-    await this.#send(baseline, wanted, changes, () => this.#create(baseline, wanted)).catch(
-      (error) => {
-        baseline.note("creationFailed");
-        throw error;
-      },
-    );
+    try {
+      await this.#send(baseline, wanted, changes, () => this.#create(baseline, wanted));
+    } catch (error) {
+      baseline.note("creationFailed");
+      throw error;
+    }
     if (regenerated === undefined) return;
-    const [{ rotations, cutoff }, { from, loadedStamp, isReturningUser }] = [
-      this.#parts,
-      regenerated,
-    ];
+    const { rotations, cutoff } = this.#parts;
+    const { from, loadedStamp, isReturningUser } = regenerated;
     // Only now is the answer final: a later `logout --all` ends the new session by itself.
     const [isCutOff] = await Promise.all([
       loadedStamp !== undefined && cutoff.hasEnded(loadedStamp),
@@ -189,11 +176,8 @@ export class SessionWrites {
       let isLive = await this.#update(baseline, wanted, ackAll);
       for (let left = baseline.isNew ? 0 : limits.userChangeRepeatsMax; left > 0; left--) {
         if (!isLive || !(await isCrossed())) break;
-        isLive = await this.#update(
-          baseline,
-          { ...wanted, attributes: snapshot.attributes },
-          ackAll,
-        );
+        const latest = { ...wanted, attributes: snapshot.attributes };
+        isLive = await this.#update(baseline, latest, ackAll);
       }
       return isLive;
     });

@@ -16,18 +16,6 @@ export interface Changes {
   readonly owner: Owner | undefined;
 }
 
-interface Known {
-  readonly stamp?: string | undefined;
-  readonly attributes?: Map<string, Attribute>;
-  readonly owner?: Owner | undefined;
-  readonly ownerMarks?: readonly string[];
-  readonly idleMs?: number | undefined;
-  readonly expiresAt?: number | undefined;
-  readonly isMergeable?: boolean;
-  readonly hasOverflow?: boolean;
-  readonly since?: unknown;
-}
-
 /** A snapshot as everything but the engine sees it. */
 export type ReadonlySnapshot = Readonly<Omit<Snapshot, "sent" | "failed" | "add" | "forget">>;
 
@@ -59,8 +47,8 @@ export class Snapshot {
   readonly #attributes: Map<string, Attribute>;
 
   /** Takes ownership of `known.attributes`, and modifies that map. */
-  constructor(known: Known = {}) {
-    this.loadedStamp = known.stamp;
+  constructor(known: Partial<Snapshot> = {}) {
+    this.loadedStamp = known.loadedStamp;
     this.owner = known.owner ?? null;
     this.ownerMarks = known.ownerMarks ?? [];
     this.idleMs = known.idleMs;

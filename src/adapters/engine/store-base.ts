@@ -2,7 +2,8 @@ import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
 import * as logins from "../login/logins.ts";
 import type { OwnerId } from "./owner-id.ts";
-import { SessionEngine, type SourceWrapper } from "./session-engine.ts";
+import { SessionEngine } from "./session-engine.ts";
+import type { SourceWrapper } from "./session-source.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 /**

@@ -57,19 +57,7 @@ export interface StoreOptions<Data = unknown> extends ClientOptions, Consistency
 }
 
 /** The validated options of a store, with defaults applied. */
-export interface StoreSettings {
-  readonly client: Client | undefined;
-  readonly clientOptions: ClientOptions;
-  readonly prefix: string;
-  readonly idleMs: number;
-  readonly absoluteMs: number | ((session: object) => Duration);
-  /** Whether a request continues without its session in an outage. */
-  readonly continuesInOutage: boolean;
-  readonly consistency: "all" | "local" | "session";
-  readonly owner: StoreOptions["owner"];
-  readonly merge: boolean;
-  readonly loginGraceMs: number;
-}
+export type StoreSettings = Readonly<ReturnType<typeof readStoreOptions>>;
 
 const place = "new SessioncastStore()";
 const idleMsDefault = 86_400_000;
@@ -91,7 +79,7 @@ const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>,
 
 export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
 
-export function readStoreOptions(options: StoreOptions): StoreSettings {
+export function readStoreOptions(options: StoreOptions) {
   checkNames(place, options, storeOptionNames);
   const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = false } = options;
   const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;

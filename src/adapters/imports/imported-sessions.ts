@@ -12,6 +12,7 @@ import { ackAll, ackLocal } from "../engine/acks.ts";
 import { ignoreConflict } from "../engine/ignored-errors.ts";
 import type { Namespace } from "../engine/namespace.ts";
 import type { Owners } from "../engine/owners.ts";
+import type { SourceParts } from "../engine/session-source.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 
@@ -20,16 +21,6 @@ interface Import {
   readonly prefix: string;
   readonly version: string;
 }
-
-/** What the sidecar holds under the store's own id of a session. */
-type Held =
-  | { readonly state: "nothing" }
-  /** A session of separate attributes, as a store writes it. */
-  | { readonly state: "native"; readonly stored: Session }
-  /** A string with this store's prefix beside it: the store has adopted the string, or saved beside it. */
-  | { readonly state: "own_string"; readonly stored: Session }
-  /** Any other string. It may be an imported session, or a key of an app that uses the Redis socket. */
-  | { readonly state: "unclaimed_string"; readonly stored: Session };
 
 type ReadOwnId = () => Promise<Session | undefined>;
 
@@ -89,7 +80,7 @@ export class ImportedSessions {
   /** The import for which `assignOwners` has run or is running. */
   #assignment: { readonly version: string; readonly assigned: Promise<void> } | undefined;
 
-  constructor(client: Client, sessions: Namespace, options: StoreOptions, owners: Owners) {
+  constructor({ client, sessions, owners }: SourceParts, options: StoreOptions) {
     this.#owners = owners;
     this.#client = client;
     this.#sessions = sessions;
@@ -104,27 +95,20 @@ export class ImportedSessions {
 
   /** Reads a session with `read`, and adopts it first if only the import has it. */
   async load(id: string, read: ReadOwnId): Promise<Session | undefined> {
-    const held = this.#heldOf(await read());
+    const stored = await read();
     // Nearly every read ends here, without a further question to the sidecar.
-    if (held.state === "native") return held.stored;
-    // The string needs the import's mark no longer, so the mark's eviction logs nobody out.
-    if (held.state === "own_string") return decoded(held.stored);
+    if (stored !== undefined && !(stringName in stored.attributes)) return stored;
+    // The store has adopted the string, or saved beside it. So the eviction of the import's mark logs nobody out.
+    if (stored?.attributes[storeMarkName] === this.#sessions.prefix) return decoded(stored);
     const key = await this.#keyOf(id);
     // No import can have brought a session with this id.
     if (key === undefined) return undefined;
     const isOwnId = key === this.#sessions.idOf(id);
     // The session can only be under another key, if there is one.
-    if (held.state === "nothing") return isOwnId ? undefined : this.#adoptByRename(key, id, read);
+    if (stored === undefined) return isOwnId ? undefined : this.#adoptByRename(key, id, read);
     // The import has put its sessions elsewhere, so this string is another app's.
     if (!isOwnId) return undefined;
-    return this.#adoptInPlace(held.stored, id, read);
-  }
-
-  #heldOf(stored: Session | undefined): Held {
-    if (stored === undefined) return { state: "nothing" };
-    if (!(stringName in stored.attributes)) return { state: "native", stored };
-    const isOwn = stored.attributes[storeMarkName] === this.#sessions.prefix;
-    return { state: isOwn ? "own_string" : "unclaimed_string", stored };
+    return this.#adoptInPlace(stored, id, read);
   }
 
   async #adoptInPlace(stored: Session, id: string, read: ReadOwnId): Promise<Session | undefined> {

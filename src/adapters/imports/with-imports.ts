@@ -2,15 +2,13 @@ import type { DestroyAllResult, Session } from "../../client/connect.ts";
 import type { Visit } from "../engine/consistency.ts";
 import { ignoreOutage } from "../engine/ignored-errors.ts";
 import type { OwnedSessions } from "../engine/namespace.ts";
-import type { SourceWrapper } from "../engine/session-engine.ts";
-import type { PlannedSave, SessionSource } from "../engine/session-source.ts";
+import type { PlannedSave, SessionSource, SourceWrapper } from "../engine/session-source.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { decoded, ImportedSessions, isImported } from "./imported-sessions.ts";
 
 /** Lets a store also find what `import` has copied from a connect-redis with these options. */
 export function withImports(options: StoreOptions): SourceWrapper {
-  return (own, { client, sessions, owners }) =>
-    new SourceWithImports(own, new ImportedSessions(client, sessions, options, owners));
+  return (own, parts) => new SourceWithImports(own, new ImportedSessions(parts, options));
 }
 
 /** Joins a store's own sessions with the imported ones. `ImportedSessions` explains the races. */

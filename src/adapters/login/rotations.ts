@@ -1,11 +1,10 @@
 import { hash } from "node:crypto";
-import { codeOf } from "../../base/error-code.ts";
 import { lru } from "../../base/lru.ts";
 import { notePrefix, returnedMarkName } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
 import { type Ack, ackLocal } from "../engine/acks.ts";
 import type { Baseline, Regeneration } from "../engine/baseline.ts";
-import { ignoreOutage } from "../engine/ignored-errors.ts";
+import { ignoreOutage, ignoring } from "../engine/ignored-errors.ts";
 import type { Namespace } from "../engine/namespace.ts";
 import type { Owners } from "../engine/owners.ts";
 import { limits } from "../limits.ts";
@@ -26,6 +25,8 @@ export interface MissedId {
 
 const noteOptions = { idleMs: 0, absoluteMs: limits.replacedIdMs, ...ackLocal };
 const linkMark = "to ";
+/** A login must not fail because another has created the record, or hundreds have filled it. */
+const ignoreFullOrTaken = ignoring("SESSIONCAST_CONFLICT", "SESSIONCAST_TOO_LARGE");
 
 /**
  * Tracks which session ids stem from which. An id goes through these states:
@@ -99,19 +100,16 @@ export class Rotations {
     return [...ids];
   }
 
-  /** Records that `newId` replaces a retired session, which this request may have saved. */
-  regenerationOf(
-    old: Baseline,
-    wasSaved: boolean,
-    newId: string,
-  ): Omit<Regeneration, "loadedStamp"> {
+  /** Records that `newId` replaces a retired session, which this request may have saved. `loaded` is its own. */
+  regenerationOf(old: Baseline, wasSaved: boolean, newId: string, loaded: Baseline): Regeneration {
     // Before Fastify 11.2, a loaded session looks absent once another login has replaced it.
     const missed = old.wasStored ? undefined : this.#missed.peek(old.id);
     const from = missed === undefined || missed.wasLoaded ? old.id : missed.id;
     const isAfterSave = wasSaved && old.regenerated === undefined;
     const isReturningUser = (old.wasStored && !old.isNew) || !!old.regenerated?.isReturningUser;
+    const loadedStamp = loaded.snapshot.loadedStamp ?? loaded.regenerated?.loadedStamp;
     this.noteMissed(from, newId);
-    return { from, isAfterSave, isReturningUser, isConcluded: false };
+    return { from, loadedStamp, isAfterSave, isReturningUser, isConcluded: false };
   }
 
   /** Leaves it to a request's later regeneration to conclude its earlier one too. */
@@ -253,12 +251,6 @@ export function tagOf(id: string): string {
 
 export function digestOf(text: string): string {
   return hash("sha256", text, "base64url");
-}
-
-/** A login must not fail because another has created the record, or hundreds have filled it. */
-function ignoreFullOrTaken(error: unknown): undefined {
-  const code = codeOf(error);
-  if (code !== "SESSIONCAST_CONFLICT" && code !== "SESSIONCAST_TOO_LARGE") throw error;
 }
 
 /** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */

@@ -150,18 +150,14 @@ export class MsgpackReader {
 
   /** Reads bytes as the string that the store keeps, one character a byte. */
   value(): Value {
-    const bytes = this.#binaryBytes();
-    return this.#take(bytes)
-      ? this.#buffer.latin1Slice(this.#position - bytes, this.#position)
-      : "";
+    const start = this.skipBytes();
+    return this.#buffer.latin1Slice(start, this.#position);
   }
 
   /** Reads bytes in place: a view that is valid as long as the frame is. */
   bytes(): Buffer {
-    const bytes = this.#binaryBytes();
-    return this.#take(bytes)
-      ? this.#buffer.subarray(this.#position - bytes, this.#position)
-      : noBytes;
+    const start = this.skipBytes();
+    return this.#buffer.subarray(start, this.#position);
   }
 
   /** Moves past bytes, and returns where they start in `buffer`. They end at `position`. */

@@ -348,6 +348,20 @@ export interface ImportOutcomes {
   endedByFile: number;
 }
 
+/** What has become of an imported file so far. */
+export interface StateReport extends Readonly<ImportOutcomes> {
+  readonly job: number;
+  readonly records: number;
+  /** How many records were left out or evicted for lack of room. */
+  readonly withoutRoom: number;
+  readonly damagedBytes: number;
+  /** Whether the file was written to its end, and all of it was read. */
+  readonly isWhole: boolean;
+  /** Who may still lack the sessions. Only the end of the file has these two, from 0.12.0 on. */
+  readonly lacking?: readonly string[];
+  readonly leavesLeft?: number;
+}
+
 /** The keys that a node holds, by their fingerprints of eight hex digits. */
 export interface KeyNames {
   /** The key that seals. */

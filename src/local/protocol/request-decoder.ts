@@ -230,7 +230,7 @@ function decodeList(
   const prefix = reader.text();
   const prefixFits = reader.textBytes <= protocolLimits.sessionIdBytesMax;
   const limit = reader.number();
-  const limitFits = Number.isInteger(limit) && limit >= 1 && limit <= limits.listPageMax;
+  const limitFits = isWithin(limit, limits.listPageMax);
   const cursor = reader.text();
   const cursorFits = reader.textBytes <= limits.localCursorBytesMax;
   if (!prefixFits || !limitFits || !cursorFits) return "listInvalid";

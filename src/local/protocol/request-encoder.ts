@@ -2,13 +2,7 @@ import type { Ack, Lifetime, ListQuery, PatchTerms, Update } from "../../core/co
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import type {
-  CallRequest,
-  ImportRequest,
-  IncrementRequest,
-  LockRequest,
-  PlainVerb,
-} from "./requests.ts";
+import type { CallRequest } from "./requests.ts";
 import { clientVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */
@@ -24,6 +18,9 @@ export interface WriteExtras extends PatchTerms {
   readonly owner?: string | null | undefined;
   readonly update?: Update | undefined;
 }
+
+/** Undefined and null are sent as nil. */
+export type Single = string | number | boolean | Uint8Array | null | undefined;
 
 export function encodeHello(
   writer: MsgpackWriter,
@@ -53,7 +50,7 @@ export function encodeDestroy(
   requestId: number,
   request: WriteExtras & { readonly id: string },
 ): void {
-  const body = beginWrite(writer, requestId, { verb: Verb.destroy, count: 1 }, request);
+  const body = beginWrite(writer, requestId, Verb.destroy, 1, request);
   writer.text(request.id);
   endWrite(writer, body, request);
 }
@@ -63,7 +60,7 @@ export function encodeRotate(
   requestId: number,
   request: WriteExtras & { readonly id: string; readonly newId: string },
 ): void {
-  const body = beginWrite(writer, requestId, { verb: Verb.rotate, count: 2 }, request);
+  const body = beginWrite(writer, requestId, Verb.rotate, 2, request);
   writer.text(request.id);
   writer.text(request.newId);
   endWrite(writer, body, request);
@@ -79,11 +76,11 @@ export function encodeStore(
     readonly lifetime: Lifetime;
   },
 ): void {
-  const body = beginWrite(writer, requestId, { verb: request.verb, count: 4 }, request);
+  const body = beginWrite(writer, requestId, request.verb, 4, request);
   writer.text(request.id);
   writeAttributes(writer, request.attributes);
-  writeOptional(writer, request.lifetime.idleMs);
-  writeOptional(writer, request.lifetime.absoluteMs);
+  writeSingle(writer, request.lifetime.idleMs);
+  writeSingle(writer, request.lifetime.absoluteMs);
   endWrite(writer, body, request);
 }
 
@@ -96,7 +93,7 @@ export function encodePatch(
     readonly unset: readonly string[];
   },
 ): void {
-  const body = beginWrite(writer, requestId, { verb: Verb.patch, count: 3 }, request);
+  const body = beginWrite(writer, requestId, Verb.patch, 3, request);
   writer.text(request.id);
   writeAttributes(writer, request.set);
   writer.arrayHeader(request.unset.length);
@@ -109,9 +106,9 @@ export function encodeTouch(
   requestId: number,
   request: WriteExtras & { readonly id: string; readonly idleMs: number | undefined },
 ): void {
-  const body = beginWrite(writer, requestId, { verb: Verb.touch, count: 2 }, request);
+  const body = beginWrite(writer, requestId, Verb.touch, 2, request);
   writer.text(request.id);
-  writeOptional(writer, request.idleMs);
+  writeSingle(writer, request.idleMs);
   endWrite(writer, body, request);
 }
 
@@ -124,15 +121,8 @@ export function encodeList(
   let verb: Verb = query.withKinds ? Verb.listWithKinds : Verb.list;
   if (query.withOwners) verb = Verb.listWithOwners;
   if (query.ofLogins) verb = Verb.listLogins;
-  encodeFlat(
-    writer,
-    requestId,
-    verb,
-    prefix,
-    limit,
-    cursor,
-    ...(owner === undefined ? [] : [owner]),
-  );
+  const owners = owner === undefined ? [] : [owner];
+  encodeFlat(writer, requestId, verb, prefix, limit, cursor, ...owners);
 }
 
 export function encodeDestroyAll(
@@ -144,31 +134,10 @@ export function encodeDestroyAll(
   },
 ): void {
   const extras = { ack: request.ack };
-  const body = beginWrite(writer, requestId, { verb: Verb.destroyAll, count: 2 }, extras);
+  const body = beginWrite(writer, requestId, Verb.destroyAll, 2, extras);
   writer.text(request.owner);
-  if (request.except === undefined) writer.nil();
-  else writer.text(request.except);
+  writeSingle(writer, request.except);
   endWrite(writer, body, extras);
-}
-
-export function encodeIncrement(
-  writer: MsgpackWriter,
-  requestId: number,
-  { id, name, by, lifetime }: Omit<IncrementRequest, "requestId" | "verb">,
-): void {
-  encodeFlat(writer, requestId, Verb.increment, id, name, by, lifetime.idleMs, lifetime.absoluteMs);
-}
-
-export function encodeTake(writer: MsgpackWriter, requestId: number, id: string): void {
-  encodeFlat(writer, requestId, Verb.take, id);
-}
-
-export function encodeLock(
-  writer: MsgpackWriter,
-  requestId: number,
-  { verb, id, holder, ttlMs }: Omit<LockRequest, "requestId">,
-): void {
-  encodeFlat(writer, requestId, verb, id, Buffer.from(holder, "latin1"), ttlMs);
 }
 
 export function encodeCall(
@@ -179,59 +148,23 @@ export function encodeCall(
   encodeFlat(writer, requestId, Verb.call, name, json);
 }
 
-/** Asks for the next piece of a file with all sessions; 0: the first. */
-export function encodeExport(writer: MsgpackWriter, requestId: number, job: number): void {
-  encodeFlat(writer, requestId, Verb.exportState, job);
-}
-
-/** Gives the next piece of such a file; no bytes: that was all. */
-export function encodeImport(
-  writer: MsgpackWriter,
-  requestId: number,
-  { job, evenOld, bytes }: Pick<ImportRequest, "job" | "evenOld"> & { readonly bytes: Uint8Array },
-): void {
-  encodeFlat(writer, requestId, Verb.importState, job, evenOld, bytes);
-}
-
-export function encodeWatch(writer: MsgpackWriter, requestId: number, prefix: string): void {
-  encodeFlat(writer, requestId, Verb.watch, prefix);
-}
-
-export function encodeUnwatch(writer: MsgpackWriter, requestId: number, watch: number): void {
-  encodeFlat(writer, requestId, Verb.unwatch, watch);
-}
-
-/** Asks to be told of changes of up to `count` sessions that this connection reads. */
-export function encodeTrack(writer: MsgpackWriter, requestId: number, countMax: number): void {
-  encodeFlat(writer, requestId, Verb.track, countMax);
-}
-
-/** Encodes a request of a verb without arguments. */
-export function encodePlain(writer: MsgpackWriter, requestId: number, verb: PlainVerb): void {
-  encodeFlat(writer, requestId, verb);
-}
-
-/** Encodes a request whose arguments are single values. Undefined is nil. */
+/** Encodes a request whose arguments are single values. PROTOCOL.md lists them for each verb. */
 export function encodeFlat(
   writer: MsgpackWriter,
   requestId: number,
   verb: number,
-  ...values: readonly (string | number | boolean | Uint8Array | undefined)[]
+  ...values: readonly Single[]
 ): void {
   const body = begin(writer, requestId, verb, values.length);
-  for (const value of values) {
-    if (typeof value === "string") writer.text(value);
-    else if (typeof value === "boolean") writer.boolean(value);
-    else if (typeof value === "object") writer.bytes(value);
-    else writeOptional(writer, value);
-  }
+  for (const value of values) writeSingle(writer, value);
   writer.endFrame(body);
 }
 
 function beginWrite(
   writer: MsgpackWriter,
   requestId: number,
-  { verb, count }: { readonly verb: number; readonly count: number },
+  verb: number,
+  count: number,
   extras: WriteExtras,
 ): number {
   return begin(writer, requestId, verb, optionCount(extras) === 0 ? count : count + 1);
@@ -242,29 +175,13 @@ function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): voi
   if (count > 0) {
     const { ack, atomic, ifStamp, owner, update, touch } = extras;
     writer.mapHeader(count);
-    if (ack?.peers === "all") {
-      writer.number(Option.ackAll);
-      writer.number(ack.timeoutMs);
-    } else if (ack !== undefined) writePair(writer, Option.ack, ack.peers, ack.timeoutMs);
+    if (ack?.peers === "all") writeOption(writer, Option.ackAll, ack.timeoutMs);
+    else if (ack !== undefined) writePair(writer, Option.ack, ack.peers, ack.timeoutMs);
     if (ifStamp !== undefined) writePair(writer, Option.ifStamp, ifStamp.time, ifStamp.tag);
-    if (owner !== undefined) {
-      writer.number(Option.owner);
-      if (owner === null) writer.nil();
-      else writer.text(owner);
-    }
-    if (atomic) {
-      writer.number(Option.atomic);
-      writer.boolean(true);
-    }
-    if (touch === false) {
-      writer.number(Option.touch);
-      writer.boolean(false);
-    }
-    if (update !== undefined) {
-      writer.number(Option.update);
-      if (update.ifMark === undefined) writer.nil();
-      else writer.text(update.ifMark);
-    }
+    if (owner !== undefined) writeOption(writer, Option.owner, owner);
+    if (atomic) writeOption(writer, Option.atomic, true);
+    if (touch === false) writeOption(writer, Option.touch, false);
+    if (update !== undefined) writeOption(writer, Option.update, update.ifMark);
   }
   writer.endFrame(body);
 }
@@ -300,7 +217,15 @@ function writeAttributes(writer: MsgpackWriter, attributes: readonly PackedAttri
   }
 }
 
-function writeOptional(writer: MsgpackWriter, value: number | undefined): void {
-  if (value === undefined) writer.nil();
-  else writer.number(value);
+function writeOption(writer: MsgpackWriter, option: number, value: Single): void {
+  writer.number(option);
+  writeSingle(writer, value);
+}
+
+function writeSingle(writer: MsgpackWriter, value: Single): void {
+  if (typeof value === "number") writer.number(value);
+  else if (typeof value === "string") writer.text(value);
+  else if (typeof value === "boolean") writer.boolean(value);
+  else if (value === undefined || value === null) writer.nil();
+  else writer.bytes(value);
 }

@@ -6,7 +6,7 @@ import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import { atEnd, isName, isOwner, isStamp, isWithin } from "./request-rules.ts";
-import type { DestroyAllRequest, WriteRequest } from "./requests.ts";
+import type { DestroyAllRequest, StoreRequest, WriteRequest } from "./requests.ts";
 
 /** The options at the end of a write; see `Option`. */
 interface WriteOptions {
@@ -57,8 +57,8 @@ export function withAckAll(
   return ack === undefined ? request : { ...request, ack };
 }
 
-function isStart({ verb }: WriteRequest): boolean {
-  return verb === Verb.create || verb === Verb.set;
+function isStart(write: WriteRequest): write is StoreRequest {
+  return write.verb === Verb.create || write.verb === Verb.set;
 }
 
 /** Adds the owner, which is an attribute to the core. */
@@ -68,8 +68,7 @@ function withOwner(write: WriteRequest, owner: Value | null): WriteRequest {
     const unset = owner === null ? [...write.unset, ownerName] : write.unset;
     return { ...write, set: [...write.set, ...named], unset };
   }
-  if (write.verb !== Verb.create && write.verb !== Verb.set) return write;
-  return { ...write, attributes: [...write.attributes, ...named] };
+  return isStart(write) ? { ...write, attributes: [...write.attributes, ...named] } : write;
 }
 
 function decodeOptions(reader: MsgpackReader): WriteOptions | RefusalReason {

@@ -17,7 +17,7 @@ import { startServer } from "../../../src/local/native/server.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
 import { OutputBuffer } from "../../../src/local/protocol/output-buffer.ts";
 import { decodeNilReply } from "../../../src/local/protocol/reply-codec.ts";
-import { encodePlain } from "../../../src/local/protocol/request-encoder.ts";
+import { encodeFlat } from "../../../src/local/protocol/request-encoder.ts";
 import { clientVersions, type Versions } from "../../../src/local/protocol/versions.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
@@ -279,7 +279,7 @@ test("an app's fake timers keep no request back, even if they precede the import
   const connection: Connection = new late.Connection({ path, timeoutMs: hour });
   t.after(() => connection.close());
   await connection.ready();
-  const encode: Encode = (writer, id) => encodePlain(writer, id, Verb.ping);
+  const encode: Encode = (writer, id) => encodeFlat(writer, id, Verb.ping);
   await Promise.all([1, 2].map(() => connection.request(encode, decodeNilReply)));
 });
 
