@@ -24,10 +24,9 @@ export class LimitRefusals<Reason extends string> {
     const hasRoom = isKnown || this.#all.size < limits.limitRefusalPatternsMax;
     const keys = hasRoom && pattern.endsWith("*") ? pattern : "";
     const name = `${reason} ${command} ${keys}`;
-    const refusal = this.#all.get(name) ?? { reason, command, keys, excess, count: 0 };
+    const refusal = this.#all.getOrInsert(name, { reason, command, keys, excess, count: 0 });
     refusal.count += 1;
     refusal.excess = excess;
-    this.#all.set(name, refusal);
   }
 
   /** The entries are in the order of their first refusal. */

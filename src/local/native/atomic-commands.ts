@@ -1,5 +1,5 @@
 import { holderName } from "../../base/stored-names.ts";
-import type { PackedView, SessionView, WriteOutcome } from "../../core/commands/commands.ts";
+import type { SessionView, WriteOutcome } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import { Verb } from "../protocol/messages.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
@@ -24,21 +24,8 @@ export function increment(
   if (!Number.isSafeInteger(before) || !Number.isSafeInteger(after)) return "counterInvalid";
   const set = [{ name, value: packNumber(after) }];
   const outcome =
-    session === undefined
-      ? service.create(id, set, lifetime)
-      : service.patch(id, set, [], undefined);
+    session === undefined ? service.create(id, set, lifetime) : service.patch(id, set, []);
   return outcome.refusal === undefined ? after : outcome;
-}
-
-/** Shows the session to `show`, and ends it unless `show` returns false. */
-export function take(
-  service: SessionService,
-  id: string,
-  show: (view: PackedView | undefined) => boolean,
-): void {
-  const view = service.read(id);
-  // A destroy of a missing session would end one that another node is just starting.
-  if (show(view) && view !== undefined) service.destroy(id);
 }
 
 /** Takes, extends or releases a lock. Returns false if it is not to be had, or not this holder's. */

@@ -1,4 +1,4 @@
-import type { Change, Observer } from "../../core/store/change.ts";
+import type { Change } from "../../core/store/change.ts";
 import {
   encodeInvalidations,
   encodeWatchEvents,
@@ -7,6 +7,7 @@ import {
 import { limits as frameLimits } from "../protocol/limits.ts";
 import { EventKind } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import type { SessionService } from "../service.ts";
 import { limits } from "./limits.ts";
 import type { ServerCounters } from "./server-counters.ts";
 
@@ -27,7 +28,7 @@ const kindOf: Readonly<Record<Change, number | undefined>> = {
  * changes are not looked at.
  */
 export class ChangeFeed {
-  readonly #observe: (observer: Observer | undefined) => void;
+  readonly #service: SessionService;
   readonly #watching = new Set<Subscription>();
   readonly #tracking = new Map<string, Subscription | Set<Subscription>>();
   readonly counters: ServerCounters;
@@ -42,13 +43,13 @@ export class ChangeFeed {
    * called with the number of events that now wait in addition.
    */
   constructor(
-    observe: (observer: Observer | undefined) => void,
+    service: SessionService,
     counters: ServerCounters,
-    trackedMax: number = limits.trackedMax,
-    grew: (events: number) => void = () => {},
+    trackedMax: number,
+    grew: (events: number) => void,
   ) {
     this.trackedMax = trackedMax;
-    this.#observe = observe;
+    this.#service = service;
     this.counters = counters;
     this.#grew = grew;
   }
@@ -61,11 +62,6 @@ export class ChangeFeed {
   /** The number of connections with watches. */
   get watching(): number {
     return this.#watching.size;
-  }
-
-  /** Calls `wake` when there is something to tell, once until that is written. */
-  subscribe(wake: () => void): Subscription {
-    return new Subscription(this, wake);
   }
 
   setWatching(subscription: Subscription, watching: boolean): void {
@@ -97,7 +93,7 @@ export class ChangeFeed {
     const wanted = this.#watching.size > 0 || this.#tracking.size > 0;
     if (wanted === this.#observing) return;
     this.#observing = wanted;
-    this.#observe(wanted ? this.#onChange : undefined);
+    this.#service.observe(wanted ? this.#onChange : undefined);
   }
 
   readonly #onChange = (id: string, change: Change): void => {
@@ -136,6 +132,7 @@ export class Subscription {
   #trackMax = 0;
   #isAwake = false;
 
+  /** Calls `wake` when there is something to tell, once until that is written. */
   constructor(feed: ChangeFeed, wake: () => void) {
     this.#feed = feed;
     this.#wake = wake;
@@ -177,7 +174,7 @@ export class Subscription {
     this.#tracked.add(id);
     this.#feed.track(id, this);
     // All connections together have reached the limit, so this one gives up its oldest.
-    const isFull = this.#feed.tracked > Math.min(this.#feed.trackedMax, limits.trackedMax);
+    const isFull = this.#feed.tracked > this.#feed.trackedMax;
     this.#dropTracked(isFull ? this.#tracked.size - 1 : this.#trackMax);
   }
 

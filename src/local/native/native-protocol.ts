@@ -5,12 +5,13 @@ import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
 import { commonVersion, type Versions, versionMismatch } from "../protocol/versions.ts";
+import type { SessionService } from "../service.ts";
 import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
 import { type Drain, type KeyKinds, RecentKeys } from "../socket/recent-keys.ts";
 import type { Caller } from "./caller.ts";
-import type { ChangeFeed, Subscription } from "./change-feed.ts";
+import { type ChangeFeed, Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
 import { OwnerTurns } from "./owner-turns.ts";
 import type { RequestHandler } from "./request-handler.ts";
@@ -19,6 +20,7 @@ import type { ServerCounters } from "./server-counters.ts";
 
 /** What all clients of a server share. */
 export interface NativeContext {
+  readonly service: SessionService;
   readonly handler: RequestHandler;
   readonly feed: ChangeFeed;
   readonly writer: MsgpackWriter;
@@ -26,8 +28,6 @@ export interface NativeContext {
   readonly versions: Versions;
   readonly requestBytesMax: number;
   readonly keyKinds: KeyKinds;
-  readonly helloMsMax: number;
-  readonly shortStayMsMax: number;
 }
 
 /** The local protocol on one connection: a handshake, and then requests with ids. */
@@ -58,9 +58,9 @@ export class NativeProtocol implements Protocol, Caller {
     this.connection = connection;
     this.#context = context;
     this.#isReserved = isReserved;
-    this.input = new RequestStream(() => context.handler.beginBatch(), context.requestBytesMax);
-    this.subscription = context.feed.subscribe(() => connection.wake());
-    this.#timer = setTimeout(() => this.refuse("helloMissing"), context.helloMsMax).unref();
+    this.input = new RequestStream(() => context.service.beginBatch(), context.requestBytesMax);
+    this.subscription = new Subscription(context.feed, () => connection.wake());
+    this.#timer = setTimeout(() => this.refuse("helloMissing"), limits.localHelloMsMax).unref();
   }
 
   /** Replies name their requests, so later ones may pass those that wait, up to a limit. */
@@ -146,7 +146,7 @@ export class NativeProtocol implements Protocol, Caller {
   }
 
   #greet({ requestId, versions }: HelloRequest): void {
-    const { handler, shortStayMsMax, versions: own } = this.#context;
+    const { handler, versions: own } = this.#context;
     const version = commonVersion(own, versions);
     if (version === undefined) {
       this.refuse("versionUnknown", requestId, versionMismatch(own, versions));
@@ -157,7 +157,8 @@ export class NativeProtocol implements Protocol, Caller {
     if (this.#owesNotice) this.connection.wake();
     clearTimeout(this.#timer);
     if (this.#isReserved) {
-      this.#timer = setTimeout(() => this.refuse("clientsTooMany"), shortStayMsMax).unref();
+      const { localShortStayMsMax } = socketLimits;
+      this.#timer = setTimeout(() => this.refuse("clientsTooMany"), localShortStayMsMax).unref();
     }
     handler.greet(requestId, version);
   }

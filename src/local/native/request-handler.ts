@@ -35,7 +35,7 @@ import type {
 import { refusalOf } from "../resolve-then-run.ts";
 import type { Lease, SessionService } from "../service.ts";
 import type { WaitHistogram, Waits } from "../waits.ts";
-import { increment, lock, take } from "./atomic-commands.ts";
+import { increment, lock } from "./atomic-commands.ts";
 import { BulkRequests } from "./bulk-requests.ts";
 import { type Caller, defer } from "./caller.ts";
 import type { Subscription } from "./change-feed.ts";
@@ -90,11 +90,6 @@ export class RequestHandler {
     this.#waits = new RequestWaits(service);
     this.#histograms = histograms;
     this.#verbs = verbs;
-  }
-
-  /** Several requests come next. */
-  beginBatch(): void {
-    this.#service.beginBatch();
   }
 
   /**
@@ -263,7 +258,9 @@ export class RequestHandler {
     const service = this.#service;
     const writer = this.#writer;
     if (request.verb === Verb.take) {
-      take(service, request.id, (view) => this.#show(request, view));
+      const view = service.read(request.id);
+      // A destroy of a missing session would end one that another node is just starting.
+      if (this.#show(request, view) && view !== undefined) service.destroy(request.id);
       return;
     }
     const result =

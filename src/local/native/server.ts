@@ -23,8 +23,6 @@ export interface ServerOptions extends Omit<SocketOptions, "directClientsMax"> {
   readonly versions?: Versions;
   /** How many sessions in the near caches of clients are tracked at most. */
   readonly trackedMax?: number | undefined;
-  readonly helloMsMax?: number;
-  readonly shortStayMsMax?: number;
 }
 
 /** The server for this package's client library. */
@@ -37,13 +35,11 @@ export class LocalServer extends SocketServer<ServerCounters> {
     const writer = new MsgpackWriter();
     super(options, counters, writer);
     this.#context = {
+      service,
       writer,
       counters,
-      feed: new ChangeFeed(
-        (observer) => service.observe(observer),
-        counters,
-        options.trackedMax,
-        (events) => this.connections.grew(events * socketLimits.localEventBytes),
+      feed: new ChangeFeed(service, counters, options.trackedMax ?? limits.trackedMax, (events) =>
+        this.connections.grew(events * socketLimits.localEventBytes),
       ),
       handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
       versions: options.versions ?? sidecarVersions,
@@ -55,8 +51,6 @@ export class LocalServer extends SocketServer<ServerCounters> {
         isSession: () => true,
         isHeldLock: (id) => id.startsWith(lockIdPrefix) && service.get(id) !== undefined,
       },
-      helloMsMax: options.helloMsMax ?? limits.localHelloMsMax,
-      shortStayMsMax: options.shortStayMsMax ?? socketLimits.localShortStayMsMax,
     };
   }
 

@@ -21,7 +21,8 @@ export class InheritedSockets {
   readonly #unclaimed = new Map<string, Socket>();
   readonly #refusing: Server[] = [];
   readonly #count: number;
-  #refusedCount = 0;
+  /** How many connections to the unused sockets were closed. */
+  refusedCount = 0;
   /** The configured addresses that were not inherited, so the sidecar opened them itself. */
   readonly missing: string[] = [];
 
@@ -48,11 +49,6 @@ export class InheritedSockets {
     return [...this.#unclaimed.keys()];
   }
 
-  /** How many connections to the unused sockets were closed. */
-  get refusedCount(): number {
-    return this.#refusedCount;
-  }
-
   /** Returns the socket at this path for `listenOn`, if there is one. */
   takePath(path: string): Socket | undefined {
     return this.#count === 0 ? undefined : this.#take([canonicalPath(path)])[0];
@@ -76,7 +72,7 @@ export class InheritedSockets {
     if (this.#refusing.length > 0) return;
     for (const socket of this.#unclaimed.values()) {
       const server = createServer((client) => {
-        this.#refusedCount += 1;
+        this.refusedCount += 1;
         client.destroy();
       }).on("error", () => {});
       this.#refusing.push(server.listen(socket, limits.localAcceptQueueMax).unref());

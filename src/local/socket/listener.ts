@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { OperatorError } from "../../base/operator-error.ts";
+import { limits } from "./limits.ts";
 import { type SocketAccess, unusable } from "./socket-access.ts";
 import { type SocketPath, takeSocketPath } from "./socket-file.ts";
 
@@ -14,8 +15,6 @@ export interface Listening {
 export interface ListenerOptions {
   readonly path: string;
   readonly access: SocketAccess;
-  /** How often to check that the socket is still at its path. */
-  readonly checkMs: number;
   readonly onConnection: (socket: Socket) => void;
   readonly log: (event: string, fields: Readonly<Record<string, string | number>>) => void;
 }
@@ -27,67 +26,50 @@ export interface ListenerOptions {
  *
  * The path is polled, because an fs.watch ends with its directory, needs another watch for each
  * parent directory, and fails if the system has none left.
+ *
+ * Rejects with an OperatorError if the path cannot be taken.
  */
-export class Listener implements Listening {
-  readonly #options: ListenerOptions;
-  readonly #timer: NodeJS.Timeout;
-  #server: Server;
-  #held: SocketPath;
-  #fault: OperatorError | undefined;
-  #isRecreating = false;
-  #isClosed = false;
-
-  private constructor(options: ListenerOptions, server: Server, held: SocketPath) {
-    this.#options = options;
-    this.#server = server;
-    this.#held = held;
-    this.#timer = setInterval(() => this.#check(), options.checkMs).unref();
-  }
-
-  /** Rejects with an OperatorError if the path cannot be taken. */
-  static async open(options: ListenerOptions): Promise<Listener> {
-    const [server, held] = await listen(options);
-    return new Listener(options, server, held);
-  }
-
-  get fault(): OperatorError | undefined {
-    return this.#fault;
-  }
-
-  close(): Promise<unknown> {
-    this.#isClosed = true;
-    clearInterval(this.#timer);
-    this.#held.release();
-    return new Promise((resolve) => this.#server.close(resolve));
-  }
-
-  #check(): void {
-    if (this.#isRecreating) return;
-    if (this.#held.isHeld() && this.#server.listening) this.#fault = undefined;
-    else void this.#recreate();
-  }
-
-  async #recreate(): Promise<void> {
-    const { path, access, log } = this.#options;
-    this.#isRecreating = true;
+export async function listenOnPath(options: ListenerOptions): Promise<Listening> {
+  const { path, access, log } = options;
+  let [server, held] = await listen(options);
+  let fault: OperatorError | undefined;
+  let isRecreating = false;
+  let isClosed = false;
+  const recreate = async () => {
+    isRecreating = true;
     try {
-      const [server, held] = await listen(this.#options);
-      if (this.#isClosed) {
-        held.release();
-        server.close();
+      const [newServer, newHeld] = await listen(options);
+      if (isClosed) {
+        newHeld.release();
+        newServer.close();
         return;
       }
-      this.#server.close();
-      this.#server = server;
-      this.#held = held;
-      this.#fault = undefined;
+      server.close();
+      [server, held] = [newServer, newHeld];
+      fault = undefined;
       log("socket_made_again", {});
     } catch (error) {
-      this.#fault = error instanceof OperatorError ? error : unusable(path, error, access);
+      fault = error instanceof OperatorError ? error : unusable(path, error, access);
     } finally {
-      this.#isRecreating = false;
+      isRecreating = false;
     }
-  }
+  };
+  const timer = setInterval(() => {
+    if (isRecreating) return;
+    if (held.isHeld() && server.listening) fault = undefined;
+    else void recreate();
+  }, limits.localSocketCheckMs).unref();
+  return {
+    get fault() {
+      return fault;
+    },
+    close() {
+      isClosed = true;
+      clearInterval(timer);
+      held.release();
+      return new Promise((resolve) => server.close(resolve));
+    },
+  };
 }
 
 async function listen(options: ListenerOptions): Promise<[Server, SocketPath]> {

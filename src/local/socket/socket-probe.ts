@@ -33,10 +33,10 @@ export function probeSocket(
       resolve(use);
     };
     // A frozen owner accepts without answering. It is still the owner.
-    const timer = setTimeout(() => finish(live(undefined)), timeoutMs);
+    const timer = setTimeout(() => finish(live()), timeoutMs);
     socket.on("error", (cause: NodeJS.ErrnoException) => {
       // EAGAIN means that the accept queue is full.
-      if (connected || cause.code === "EAGAIN") finish(live(undefined));
+      if (connected || cause.code === "EAGAIN") finish(live());
       else if (cause.code === "ECONNREFUSED") finish({ kind: "stale" });
       else if (cause.code === "ENOENT") finish({ kind: "gone" });
       else finish({ kind: "unknown", cause });
@@ -45,7 +45,7 @@ export function probeSocket(
       connected = true;
       sendHello(socket, (report) => finish(live(report)));
     });
-    socket.on("close", () => finish(live(undefined)));
+    socket.on("close", () => finish(live()));
   });
 }
 
@@ -86,13 +86,11 @@ export function readHello(frame: Buffer): Map<string, string> {
   return fields;
 }
 
-function live(report: ReadonlyMap<string, string> | undefined): SocketUse {
-  const node = report?.get("node");
+function live(report: ReadonlyMap<string, string> = new Map()): SocketUse {
+  const node = report.get("node");
   if (node === undefined) return { kind: "live", owner: "another process" };
-  const details = [
-    `sessioncast ${report?.get("version") ?? "of unknown version"}`,
-    ...(report?.has("pid") ? [`pid ${report.get("pid")}`] : []),
-  ];
-  const owner = `node "${node}" (${details.join(", ")})`;
-  return { kind: "live", owner, state: report?.get("state") };
+  const version = report.get("version") ?? "of unknown version";
+  const pid = report.has("pid") ? `, pid ${report.get("pid")}` : "";
+  const owner = `node "${node}" (sessioncast ${version}${pid})`;
+  return { kind: "live", owner, state: report.get("state") };
 }

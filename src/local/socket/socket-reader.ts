@@ -27,7 +27,8 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
   const internals = socket as unknown as SocketInternals;
   const destroy = socket._destroy;
   socket._destroy = (error, done) => {
-    if (error) readRest(internals._handle?.fd ?? -1, receive);
+    // Node closes a socket as soon as a write fails, which would lose the requests in the kernel's buffer.
+    if (error) readWaiting(socket, receive);
     destroy.call(socket, error, done);
   };
   const symbols = Object.getOwnPropertySymbols(socket);
@@ -42,17 +43,11 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
 
 /**
  * Synchronously reads what has arrived since the event loop last polled. Returns true if that ends
- * with EOF, which the socket still reports later.
+ * with EOF, which the socket still reports later. The socket is non-blocking, and the kernel's buffer
+ * is smaller than the bound.
  */
 export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): boolean {
-  return readRest((socket as unknown as SocketInternals)._handle?.fd ?? -1, receive);
-}
-
-/**
- * Empties the kernel's receive buffer. Node closes a socket as soon as a write fails, which would
- * lose the requests in it. The socket is non-blocking, and the buffer is smaller than the bound.
- */
-function readRest(descriptor: number, receive: (chunk: Buffer) => void): boolean {
+  const descriptor = (socket as unknown as SocketInternals)._handle?.fd ?? -1;
   for (let total = 0, bytes = 0; total < limits.smallFrameBytesMax; total += bytes) {
     try {
       bytes = readSync(descriptor, incoming);

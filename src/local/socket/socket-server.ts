@@ -10,7 +10,7 @@ import { listenOnInherited } from "./inherited-listener.ts";
 import type { InheritedSockets } from "./inherited-sockets.ts";
 import { TransferQueue, whenReplicated } from "./large-transfers.ts";
 import { limits } from "./limits.ts";
-import { Listener, type ListenerOptions, type Listening } from "./listener.ts";
+import { type ListenerOptions, type Listening, listenOnPath } from "./listener.ts";
 import type { Drain } from "./recent-keys.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
@@ -37,7 +37,6 @@ export interface SocketOptions {
   readonly unsentBytesMax?: number;
   readonly stalledMsMax?: number;
   readonly heldBytesMax?: number;
-  readonly socketCheckMs?: number;
 }
 
 /** A local socket with its connections. A subclass supplies the protocol. */
@@ -49,7 +48,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   protected readonly listeners: Listening[] = [];
   readonly #options: SocketOptions;
   readonly #context: ConnectionContext;
-  #closing: Promise<void> | undefined;
+  #closing: Promise<unknown> | undefined;
 
   constructor(
     options: SocketOptions & { readonly service: Pick<SessionService, "replicate" | "backing"> },
@@ -94,14 +93,13 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     const options: ListenerOptions = {
       path: this.path,
       access: this.#options.access ?? ownerAndGroup,
-      checkMs: this.#options.socketCheckMs ?? limits.localSocketCheckMs,
       onConnection: (socket) => this.accept(socket),
       log: this.#context.log,
     };
     const inherited = this.#options.inherited?.takePath(this.path);
     const opened = inherited
       ? listenOnInherited(options, inherited, this.#options.opening)
-      : Listener.open(options);
+      : listenOnPath(options);
     this.listeners.push(await opened);
     return this;
   }
@@ -161,17 +159,15 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   }
 
   /** Releases the path and the port. Resolves when all connections have ended. */
-  #stopAccepting(): Promise<void> {
-    this.#closing ??= Promise.all(this.listeners.map((listener) => listener.close())).then(
-      () => {},
-    );
+  #stopAccepting(): Promise<unknown> {
+    this.#closing ??= Promise.all(this.listeners.map((listener) => listener.close()));
     return this.#closing;
   }
 
   /** Releases the path and ends all connections. It is idempotent. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     const closing = this.#stopAccepting();
     this.connections.shutDown();
-    return closing;
+    await closing;
   }
 }

@@ -160,9 +160,9 @@ test("a copy that does not fit the near cache is dropped, and later reads stay c
 });
 
 test("the sidecar tracks a bounded number of copies, and tells clients to drop the rest", async (t) => {
-  const { client, other, server } = await served(t);
   useLimits({ trackedMax: 5 });
   t.after(() => useLimits({}));
+  const { client, other, server } = await served(t);
   for (let number = 0; number < 10; number++) {
     await client.create(`s-${number}`, { a: number });
     await client.get(`s-${number}`);

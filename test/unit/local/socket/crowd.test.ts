@@ -3,7 +3,7 @@ import { type TestContext, test } from "node:test";
 import type { ServerOptions } from "../../../../src/local/native/server.ts";
 import { type ServedFake, serveFake } from "../../../support/client/local-server.ts";
 import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
-import { limits } from "../../../support/limits.ts";
+import { limits, useLimits } from "../../../support/limits.ts";
 import { until } from "../../../support/until.ts";
 
 type LogLine = readonly [string, Readonly<Record<string, string | number>>];
@@ -27,7 +27,9 @@ async function closedBySidecar(client: RawClient): Promise<unknown[]> {
 }
 
 test("a client that sends no hello is disconnected with the reason", async (t) => {
-  const { path, server } = await serveFake(t, { helloMsMax: 20 });
+  useLimits({ localHelloMsMax: 20 });
+  t.after(() => useLimits({}));
+  const { path, server } = await serveFake(t);
   const silent = await RawClient.connect(t, path);
   const [, , code] = await closedBySidecar(silent);
   assert.equal(code, "SESSIONCAST_PROTOCOL");
@@ -36,7 +38,9 @@ test("a client that sends no hello is disconnected with the reason", async (t) =
 });
 
 test("the last connection slots are granted only briefly", async (t) => {
-  const { path, server } = await serveFake(t, { clientsMax: 8, shortStayMsMax: 20 });
+  useLimits({ localShortStayMsMax: 20 });
+  t.after(() => useLimits({}));
+  const { path, server } = await serveFake(t, { clientsMax: 8 });
   const staying: RawClient[] = [];
   for (let one = 0; one < 7; one++) staying.push(await RawClient.greet(t, path));
   const operator = await RawClient.greet(t, path);

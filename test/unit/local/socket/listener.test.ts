@@ -5,9 +5,11 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
 import { RawClient } from "../../../support/client/raw-client.ts";
+import { useLimits } from "../../../support/limits.ts";
 import { eventually } from "../../../support/until.ts";
 
-const socketCheckMs = 5;
+useLimits({ localSocketCheckMs: 5 });
+
 const ping = [2, 11];
 const pong = [2, 0, null];
 
@@ -19,7 +21,7 @@ for (const [what, remove] of [
     const path = join(dirname(socketPathFor(t)), "own", "s.sock");
     const events: string[] = [];
     const log = (event: string) => events.push(event);
-    const { server } = await serveFake(t, { path, socketCheckMs, log });
+    const { server } = await serveFake(t, { path, log });
     const before = await RawClient.greet(t, path);
     remove(path);
     await eventually(() => events.includes("socket_made_again"), "it is made again");
@@ -33,7 +35,7 @@ for (const [what, remove] of [
 
 test("a file that has replaced the socket is left alone until it is removed", async (t) => {
   const path = socketPathFor(t);
-  const { server } = await serveFake(t, { path, socketCheckMs });
+  const { server } = await serveFake(t, { path });
   unlinkSync(path);
   writeFileSync(path, "theirs");
   await eventually(() => server.fault !== undefined, "the fault is noticed");
@@ -46,7 +48,7 @@ test("a file that has replaced the socket is left alone until it is removed", as
 
 test("a socket that is moved back to its path is reused", async (t) => {
   const path = socketPathFor(t);
-  const { server } = await serveFake(t, { path, socketCheckMs });
+  const { server } = await serveFake(t, { path });
   const { ino } = lstatSync(path);
   renameSync(path, `${path}.moved`);
   writeFileSync(path, "theirs");
@@ -58,7 +60,7 @@ test("a socket that is moved back to its path is reused", async (t) => {
 
 test("a closed server leaves no socket behind, whatever was removed before", async (t) => {
   const path = socketPathFor(t);
-  const { server } = await serveFake(t, { path, socketCheckMs });
+  const { server } = await serveFake(t, { path });
   unlinkSync(path);
   await server.close();
   assert.equal(lstatSync(path, { throwIfNoEntry: false }), undefined);
@@ -69,7 +71,7 @@ test("a server that cannot accept does not spin, and recovers", async (t) => {
   const prototype: Server = Object.getPrototypeOf(createServer());
   const listen = t.mock.method(prototype, "listen");
   const events: string[] = [];
-  await serveFake(t, { path, socketCheckMs, log: (event) => events.push(event) });
+  await serveFake(t, { path, log: (event) => events.push(event) });
   const [call] = listen.mock.calls;
   assert(call?.this instanceof Server);
   call.this.emit("error", Object.assign(new Error("accept"), { code: "ENFILE" }));
