@@ -125,6 +125,8 @@ export function listRequest(options: ListOptions): Parameters<typeof encodeList>
   const { prefix = "", owner, limit = frameLimits.listPageMax, cursor = "" } = options;
   requireText("prefix", prefix);
   requireText("cursor", cursor);
+  // Unlike a write, a list has no use for null.
+  if (owner !== undefined) requireText("owner", owner);
   requireOwner(owner);
   const bounds = { min: 1, max: frameLimits.listPageMax };
   return { prefix, owner, limit: countOption("limit", limit, bounds), cursor };

@@ -46,6 +46,10 @@ test("an invalid argument is rejected by name", async (t) => {
     [() => client.touch("s", { ack: 1, ackTimeoutMs: "1h" }), /^ackTimeoutMs is "1h", but has/],
     [() => client.list({ limit: 1_001 }), /^limit is 1001, but .* whole number from 1 to 1000$/],
     [() => client.list({ owner: "" }), /^owner is an empty string$/],
+    [
+      () => client.list({ owner: untyped(null) }),
+      /^owner is of type object, but has to be a string$/,
+    ],
     [() => client.get("s", { atLeast: "5" }), /^atLeast is not a stamp that an earlier write/],
     [() => client.patch("s", { ifStamp: "5" }), /^ifStamp is not a stamp/],
     [() => client.get(untyped(5)), /^the session id is of type number, but has to be a string$/],
