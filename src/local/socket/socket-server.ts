@@ -48,7 +48,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   protected readonly listeners: Listening[] = [];
   readonly #options: SocketOptions;
   readonly #context: ConnectionContext;
-  #closing: Promise<unknown> | undefined;
+  #closing: Promise<void> | undefined;
 
   constructor(
     options: SocketOptions & { readonly service: Pick<SessionService, "replicate" | "backing"> },
@@ -159,15 +159,17 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   }
 
   /** Releases the path and the port. Resolves when all connections have ended. */
-  #stopAccepting(): Promise<unknown> {
-    this.#closing ??= Promise.all(this.listeners.map((listener) => listener.close()));
+  #stopAccepting(): Promise<void> {
+    this.#closing ??= Promise.all(this.listeners.map((listener) => listener.close())).then(
+      () => {},
+    );
     return this.#closing;
   }
 
   /** Releases the path and ends all connections. It is idempotent. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     const closing = this.#stopAccepting();
     this.connections.shutDown();
-    await closing;
+    return closing;
   }
 }
