@@ -1,18 +1,10 @@
 import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
-import {
-  type BootId,
-  type Datagram,
-  type Frame,
-  type Heartbeat,
-  type Phase,
-  Tag,
-} from "../protocol/frames.ts";
+import { type Datagram, type Frame, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
-import type { GossipMode } from "./membership/group.ts";
 import { limits } from "./membership/limits.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { Via } from "./membership/reachability.ts";
@@ -44,6 +36,10 @@ interface TimedPart {
  * part for those would add to the CPU time of each save.
  */
 export class Replica {
+  readonly boot: Parts["boot"];
+  readonly mode: Parts["mode"];
+  /** The configured retention. `Store.tombstoneRetentionMs` is the effective one. */
+  readonly ownRetentionMs: number;
   readonly counters: Parts["counters"];
   readonly time: Parts["time"];
   /** The I/O layer reports timer lag here. */
@@ -95,6 +91,9 @@ export class Replica {
       paused: (pausedMs, now) => this.#paused(pausedMs, now),
     });
     this.#parts = parts;
+    this.boot = parts.boot;
+    this.mode = parts.mode;
+    this.ownRetentionMs = options.tombstoneRetentionMs;
     this.counters = parts.counters;
     this.time = parts.time;
     this.health = parts.health;
@@ -224,7 +223,7 @@ export class Replica {
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
     const { agreement, intake, dispatch, gaps } = this.#parts;
-    if (datagram.boot === this.#options.boot) return;
+    if (datagram.boot === this.boot) return;
     this.#now = now;
     const wasSteady = isSteady(this.peers.get(datagram.boot));
     const peer = this.membership.hear(datagram, source, via, now.monotonicMs);
@@ -325,19 +324,6 @@ export class Replica {
       if (part !== this.barrier) dueMs = Math.min(dueMs, part.dueMs ?? dueMs);
     }
     return dueMs;
-  }
-
-  get boot(): BootId {
-    return this.#options.boot;
-  }
-
-  get mode(): GossipMode {
-    return this.#parts.mode;
-  }
-
-  /** The configured retention. `Store.tombstoneRetentionMs` is the effective one. */
-  get ownRetentionMs(): number {
-    return this.#options.tombstoneRetentionMs;
   }
 
   get phase(): Phase {

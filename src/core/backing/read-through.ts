@@ -39,10 +39,10 @@ export class ReadThrough {
   readonly #parts: Parts;
   /** The latest read of each id. */
   readonly #reads = new Map<string, Read>();
+  waiters = 0;
   #queue: Read[] = [];
   readonly #largeQueue: Read[] = [];
   #isReadingLarge = false;
-  #waiters = 0;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -52,10 +52,6 @@ export class ReadThrough {
     return this.#reads.size > 0 && this.#reads.has(id);
   }
 
-  get waiters(): number {
-    return this.#waiters;
-  }
-
   get dueMs(): number {
     const isDue = this.#queue.length > 0 || (this.#largeQueue.length > 0 && !this.#isReadingLarge);
     return isDue ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
@@ -63,7 +59,7 @@ export class ReadThrough {
 
   /** With `force`, a read in flight is not reused. Fails at once if too many commands wait. */
   read(id: string, force: boolean, done: (isValid: boolean) => void): void {
-    if (this.#waiters >= limits.backingWaitersMax) {
+    if (this.waiters >= limits.backingWaitersMax) {
       this.#parts.counters.backing.readsRefused += 1;
       done(false);
       return;
@@ -75,7 +71,7 @@ export class ReadThrough {
       this.#queue.push(read);
     }
     read.waiters.push(done);
-    this.#waiters += 1;
+    this.waiters += 1;
   }
 
   tick(now: Now): void {
@@ -133,7 +129,7 @@ export class ReadThrough {
         this.#parts.cache.share(id);
       }
       if (this.#reads.get(id) === read) this.#reads.delete(id);
-      this.#waiters -= read.waiters.length;
+      this.waiters -= read.waiters.length;
       for (const done of read.waiters) done(isValid);
     }
   }

@@ -15,7 +15,7 @@ export type Trouble = "slow" | "cutOff";
 export class Reports {
   readonly #self: BootId;
   readonly #peers: PeerTable;
-  #own: Report = { tag: Tag.report, slow: [], cutOff: [] };
+  own: Report = { tag: Tag.report, slow: [], cutOff: [] };
   #agreed: Record<Trouble, readonly BootId[]> = { slow: [], cutOff: [] };
   /** Until this time, peers may still count an earlier report of this node. */
   #toldUntilMs = Number.NEGATIVE_INFINITY;
@@ -30,10 +30,6 @@ export class Reports {
     let dueMs = Number.POSITIVE_INFINITY;
     for (const { endMs } of this.#heard.values()) dueMs = Math.min(dueMs, endMs);
     return dueMs;
-  }
-
-  get own(): Report {
-    return this.#own;
   }
 
   says(peer: Peer, trouble: Trouble, boot: BootId): boolean {
@@ -67,17 +63,17 @@ export class Reports {
   /** Updates this node's own report. Returns whether it has changed. */
   tick(slow: readonly Peer[], cutOff: readonly Peer[], nowMs: number): boolean {
     for (const [peer, { endMs }] of this.#heard) if (nowMs >= endMs) this.#heard.delete(peer);
-    const before = this.#own;
-    this.#own = { tag: Tag.report, slow: bootsOf(slow), cutOff: bootsOf(cutOff) };
+    const before = this.own;
+    this.own = { tag: Tag.report, slow: bootsOf(slow), cutOff: bootsOf(cutOff) };
     this.#agreed = { slow: this.#count("slow"), cutOff: this.#count("cutOff") };
-    return !isSame(before, this.#own);
+    return !isSame(before, this.own);
   }
 
   /** Returns the report to send with a heartbeat. A healthy cluster sends none. */
   take(nowMs: number): Report[] {
-    const { slow, cutOff } = this.#own;
+    const { slow, cutOff } = this.own;
     if (slow.length + cutOff.length > 0) this.#toldUntilMs = nowMs + protocolLimits.reportMs;
-    return nowMs < this.#toldUntilMs ? [this.#own] : [];
+    return nowMs < this.#toldUntilMs ? [this.own] : [];
   }
 
   /** Returns the boots that most others report. A joining node has had no time to find out. */
@@ -85,8 +81,8 @@ export class Reports {
     const reporters = this.reporters(trouble);
     const ready = new Set<BootId>();
     for (const { phase, boot } of this.#peers.up()) if (phase === "ready") ready.add(boot);
-    return [...new Set([...this.#own[trouble], ...reporters.keys()])].filter((boot) => {
-      const own = Number(this.#own[trouble].includes(boot));
+    return [...new Set([...this.own[trouble], ...reporters.keys()])].filter((boot) => {
+      const own = Number(this.own[trouble].includes(boot));
       const voters = ready.size - Number(ready.has(boot)) + Number(boot !== this.#self);
       return 2 * (own + (reporters.get(boot)?.length ?? 0)) > voters;
     });

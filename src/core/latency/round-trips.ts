@@ -13,8 +13,9 @@ export class RoundTrips {
   askedMs = Number.NEGATIVE_INFINITY;
   /** The retry budget allows no request before this. */
   budgetMs = Number.NEGATIVE_INFINITY;
+  /** When the oldest unanswered request was sent, or Infinity. */
+  waitsSinceMs = Number.POSITIVE_INFINITY;
   #unanswered = 0;
-  #waitsSinceMs = Number.POSITIVE_INFINITY;
   /** The part of the present wait that was reported as a stall. */
   #stalledMs = 0;
   readonly #samples: number[] = [];
@@ -29,13 +30,8 @@ export class RoundTrips {
     return this.#samples.length < limits.roundTripSamples ? 0 : Math.min(...this.#samples);
   }
 
-  /** When the oldest unanswered request was sent, or Infinity. */
-  get waitsSinceMs(): number {
-    return this.#waitsSinceMs;
-  }
-
   get isWaiting(): boolean {
-    return this.#waitsSinceMs < Number.POSITIVE_INFINITY;
+    return this.waitsSinceMs < Number.POSITIVE_INFINITY;
   }
 
   get isStalled(): boolean {
@@ -46,22 +42,22 @@ export class RoundTrips {
   nextMs(isSlow: boolean): number {
     const usualMs = isSlow ? limits.echoEveryMsMax : limits.echoEveryMs;
     const leastMs = this.isWaiting ? limits.echoRetryMs : usualMs;
-    const pauseMs = Math.max((this.askedMs - this.#waitsSinceMs) / 4, this.leastMs, leastMs);
+    const pauseMs = Math.max((this.askedMs - this.waitsSinceMs) / 4, this.leastMs, leastMs);
     return Math.max(this.askedMs + Math.min(pauseMs, limits.echoEveryMsMax), this.#allowedMs());
   }
 
   asked(nowMs: number): void {
     this.askedMs = nowMs;
     this.#unanswered += 1;
-    this.#waitsSinceMs = Math.min(this.#waitsSinceMs, nowMs);
+    this.waitsSinceMs = Math.min(this.waitsSinceMs, nowMs);
   }
 
   /** Returns the delay of a late reply, less what `takeStall` has reported, or 0 if on time. */
   replied(sentMs: number, lateMs: number, nowMs: number): number {
-    if (sentMs < Math.floor(this.#waitsSinceMs) || sentMs > nowMs) return 0;
+    if (sentMs < Math.floor(this.waitsSinceMs) || sentMs > nowMs) return 0;
     // The time in which a repeat has waited for the budget is not the peer's fault.
     const lostMs = (this.#unanswered - 1) * limits.echoRetryMs;
-    const waitMs = Math.min(nowMs - this.#waitsSinceMs, nowMs - sentMs + lostMs);
+    const waitMs = Math.min(nowMs - this.waitsSinceMs, nowMs - sentMs + lostMs);
     const restMs = waitMs < lateMs ? 0 : Math.max(0, waitMs - this.#stalledMs);
     this.#sample(nowMs - sentMs);
     this.#endWait();
@@ -70,7 +66,7 @@ export class RoundTrips {
 
   /** Reports a stall once: returns the wait if it exceeds `lateMs` and the write timeout, else 0. */
   takeStall(lateMs: number, nowMs: number): number {
-    const waitMs = nowMs - this.#waitsSinceMs;
+    const waitMs = nowMs - this.waitsSinceMs;
     if (this.isStalled || waitMs < Math.max(lateMs, protocolLimits.barrierMsMax)) return 0;
     if (this.#unanswered < limits.stallEchoesMin) return 0;
     this.#stalledMs = waitMs;
@@ -106,8 +102,8 @@ export class RoundTrips {
    * counts as cut off it is asked in spite of the budget, which may allow only two requests by then.
    */
   #allowedMs(): number {
-    const isLost = this.#confirmedSentMs > this.#waitsSinceMs;
-    const isUndecided = this.askedMs < this.#waitsSinceMs + protocolLimits.leaseMs;
+    const isLost = this.#confirmedSentMs > this.waitsSinceMs;
+    const isUndecided = this.askedMs < this.waitsSinceMs + protocolLimits.leaseMs;
     if (!isLost || !isUndecided) return this.budgetMs;
     return Math.min(this.budgetMs, this.askedMs + limits.echoEveryMsMax);
   }
@@ -117,7 +113,7 @@ export class RoundTrips {
   }
 
   #endWait(): void {
-    this.#waitsSinceMs = Number.POSITIVE_INFINITY;
+    this.waitsSinceMs = Number.POSITIVE_INFINITY;
     this.#stalledMs = 0;
     this.#unanswered = 0;
   }

@@ -36,9 +36,9 @@ export interface HandoverParts extends Uses<"boot" | "peers" | "outbox"> {
 export class Handover {
   readonly #parts: HandoverParts;
   readonly #timeoutMs: number;
+  dueMs = Number.POSITIVE_INFINITY;
   #begunMs = Number.POSITIVE_INFINITY;
   #loggedMs = Number.NEGATIVE_INFINITY;
-  #dueMs = Number.POSITIVE_INFINITY;
   /** The record count of each ready peer when it last grew, and the time of that. */
   readonly #progress = new Map<Peer, { count: number; sinceMs: number }>();
   /** Cleared once the apps have disconnected or the linger time is over. */
@@ -63,7 +63,7 @@ export class Handover {
     if (linger?.expectsSuccessor) this.#seekUntilMs = nowMs + linger.ms;
     this.#begunMs = nowMs;
     this.#loggedMs = nowMs + limits.handoverQuietMs - limits.handoverTellMs;
-    this.#dueMs = nowMs;
+    this.dueMs = nowMs;
   }
 
   /** Whether nothing prevents leaving any more. This may be revoked when the successor leaves. */
@@ -76,14 +76,10 @@ export class Handover {
     return this.#isLast && !this.#isOver;
   }
 
-  get dueMs(): number {
-    return this.#dueMs;
-  }
-
   tick(nowMs: number): void {
     const { boot, peers, store, outbox } = this.#parts;
     if (nowMs < this.#begunMs) return;
-    this.#dueMs = nowMs + limits.handoverLookMs;
+    this.dueMs = nowMs + limits.handoverLookMs;
     if (this.#servesApps(nowMs)) return;
     const others = [...peers.all()];
     this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < boot);

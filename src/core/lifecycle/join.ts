@@ -59,6 +59,11 @@ interface Parts extends Uses<"peers" | "outbox" | "prng"> {
  */
 export class Join {
   readonly #parts: Parts;
+  /** The peers that block the join: they have sessions, but have long delivered none. */
+  stalledOn: readonly Peer[] = [];
+  /** The records that the join missed, or undefined if none are known to be missing. */
+  shortfall: Shortfall | undefined;
+  startedWallMs = 0;
   /**
    * Since when all members' writes wait for this node. An earlier transfer or digest could miss
    * one of them.
@@ -66,10 +71,8 @@ export class Join {
   #enrolledMs = Number.POSITIVE_INFINITY;
   /** The ready peers with records that this join has seen, each with the time since which it has. */
   readonly #donors = new Map<Peer, number>();
-  #shortfall: Shortfall | undefined;
   #phase: Phase = "joining";
   #startedMs = 0;
-  #startedWallMs = 0;
   /**
    * When this node last waited for a member or a disk. It adopted no other time until then, and what
    * joining peers have said until then may have left out their disks.
@@ -93,7 +96,6 @@ export class Join {
   readonly #missing: RangeQueue;
   /** For each partial donor, the ranges that are still to be pulled from it. */
   readonly #partialQueues = new Map<Peer, RangeQueue>();
-  #stalledOn: readonly Peer[] = [];
   readonly #transfers = new Map<IncomingTransfer, RangeQueue>();
   /** The peers that have completed a transfer. */
   readonly #completedDonors = new Set<Peer>();
@@ -110,14 +112,9 @@ export class Join {
   start({ monotonicMs, wallMs }: Now): void {
     this.#parts.evidence.start(monotonicMs);
     this.#startedMs = monotonicMs;
-    this.#startedWallMs = wallMs;
+    this.startedWallMs = wallMs;
     this.#advancedMs = monotonicMs;
     this.#verdictDueMs = monotonicMs;
-  }
-
-  /** The peers that block the join: they have sessions, but have long delivered none. */
-  get stalledOn(): readonly Peer[] {
-    return this.#stalledOn;
   }
 
   /** Whether the join has made no progress for so long that an operator should look. */
@@ -145,15 +142,6 @@ export class Join {
     const up = [...this.#parts.peers.up()];
     if (up.some((peer) => peer.phase === "ready" && !peer.clock.isApart)) return false;
     return nowMs < this.#aloneMs() || this.awaitsMembers(nowMs) || !up.every(sharesTime);
-  }
-
-  /** The records that the join missed, or undefined if none are known to be missing. */
-  get shortfall(): Shortfall | undefined {
-    return this.#shortfall;
-  }
-
-  get startedWallMs(): number {
-    return this.#startedWallMs;
   }
 
   get phase(): Phase {
@@ -203,7 +191,7 @@ export class Join {
 
   tick(nowMs: number, now: Now): void {
     const { peers, diskCheck } = this.#parts;
-    if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
+    if (this.shortfall?.isOver(nowMs)) this.shortfall = undefined;
     if (this.#joiners.length > 0) this.#doubtJoiners();
     if (this.#phase !== "joining") return;
     const awaitsMembers = this.awaitsMembers(nowMs);
@@ -222,7 +210,7 @@ export class Join {
     const isReading = this.#parts.restoration.isOpen;
     if (isReading) this.#readingMs = nowMs;
     else if (!this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
-    const unreachable = unverifiedDonors(peers, this.#startedWallMs, nowMs);
+    const unreachable = unverifiedDonors(peers, this.startedWallMs, nowMs);
     const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#waitedMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
     // The throttle may have dropped datagrams of peers that have sessions.
@@ -244,15 +232,15 @@ export class Join {
     const reason = this.#verdict(donors, partial, mayHaveSources);
     const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
     if (reason !== undefined && !isEarly && !isReading) {
-      this.#shortfall = this.#findShortfall(reason, nowMs);
+      this.shortfall = this.#findShortfall(reason, nowMs);
       if (reason !== "in_sync") this.#joiners = [...peers.up()].filter(isJoining);
       // Other joining nodes may have pulled from the donor that this node has lost.
-      for (const peer of this.#shortfall ? this.#joiners : []) syncEventsOf(peer).partitioned();
+      for (const peer of this.shortfall ? this.#joiners : []) syncEventsOf(peer).partitioned();
       this.#ready(reason);
       return;
     }
     const asked = nowMs >= this.#readingMs + limits.joinStalledMs ? sources : [];
-    this.#stalledOn = this.isStalled(nowMs) ? [...asked, ...unreachable] : [];
+    this.stalledOn = this.isStalled(nowMs) ? [...asked, ...unreachable] : [];
     this.#verdictDueMs = this.#nextVerdictMs(
       [...donors, ...partial],
       [soonestMs, introducedMs],
@@ -263,7 +251,7 @@ export class Join {
   /** Completes or requeues a transfer's ranges. Returns false if it is not part of the join. */
   ended(transfer: IncomingTransfer, completed: boolean, nowMs: number): boolean {
     const queue = this.#transfers.get(transfer);
-    this.#shortfall?.received(transfer.changes);
+    this.shortfall?.received(transfer.changes);
     // Anti-entropy brings the records of a join that compares digests.
     if (this.isComparing && completed && transfer.changes > 0) this.#advancedMs = nowMs;
     if (queue === undefined) return false;
@@ -317,7 +305,7 @@ export class Join {
     const { restoration, store } = this.#parts;
     if (restoration.deltas === 0 || this.#isPulling || store.isCache) return false;
     // Such digests would not show the aged tombstones that an old disk lacks.
-    const isOld = this.#startedWallMs > restoration.untilMs + store.tombstoneRetentionMs;
+    const isOld = this.startedWallMs > restoration.untilMs + store.tombstoneRetentionMs;
     const up = [...peers.up()];
     const most = Math.max(0, ...up.map(({ count }) => count));
     const hasTimedOut = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
@@ -403,7 +391,7 @@ export class Join {
   /** This node is in sync with a sole donor. With several donors, each may lack something. */
   #ready(reason: ReadyReason): void {
     this.#phase = "ready";
-    this.#stalledOn = [];
+    this.stalledOn = [];
     this.#partialQueues.clear();
     this.#donors.clear();
     this.#parts.evidence.conclude(reason === "in_sync");

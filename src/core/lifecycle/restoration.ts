@@ -66,37 +66,29 @@ export class Restoration {
   readonly copier: RecordCopier;
   readonly #parts: Parts;
   readonly #room: ReplayRoom;
+  /** The number of restored deltas. */
+  deltas = 0;
+  /** The number of live sessions that were dropped because the store was full. */
+  withoutRoom = 0;
+  /** The latest write time of the blocks read so far, or 0 if there were none. */
+  untilMs = 0;
+  /** The last run has swept the records that expired by this time. It is 0 once the restore is done. */
+  sweptUntilMs = 0;
+  /**
+   * Whether the store's present change comes from this node's disk. This is set only within one call
+   * of `#replay`. Clients and peers write between the blocks.
+   */
+  isReplaying = false;
   #stage: Stage = "done";
   /** The complete sweeps that count towards `restoreSweeps`. */
   #sweeps = 0;
-  #untilMs = 0;
   /** The write time of the disk's last block, which is known before that block is merged. */
   #lastBlockMs = 0;
-  #sweptUntilMs = 0;
-  #deltas = 0;
-  #withoutRoom = 0;
-  /** This is set only within one call of `#replay`. Clients and peers write between the blocks. */
-  #isReplaying = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.copier = new RecordCopier(parts.store, parts.codec);
     this.#room = new ReplayRoom(parts.store);
-  }
-
-  /** Whether the store's present change comes from this node's disk. */
-  get isReplaying(): boolean {
-    return this.#isReplaying;
-  }
-
-  /** The last run has swept the records that expired by this time. It is 0 once the restore is done. */
-  get sweptUntilMs(): number {
-    return this.#sweptUntilMs;
-  }
-
-  /** The number of live sessions that were dropped because the store was full. */
-  get withoutRoom(): number {
-    return this.#withoutRoom;
   }
 
   /** Keeps the node from becoming ready until `end`. This call does not change the cluster time. */
@@ -124,19 +116,9 @@ export class Restoration {
     return this.#stage === "reading";
   }
 
-  /** The number of restored deltas. */
-  get deltas(): number {
-    return this.#deltas;
-  }
-
-  /** The latest write time of the blocks read so far, or 0 if there were none. */
-  get untilMs(): number {
-    return this.#untilMs;
-  }
-
   /** Like `untilMs`, but including the blocks that are yet to be read. */
   get lastWrittenMs(): number {
-    return Math.max(this.#lastBlockMs, this.#untilMs);
+    return Math.max(this.#lastBlockMs, this.untilMs);
   }
 
   /** Merges a block that was written at this time. Returns false if it is invalid. */
@@ -152,8 +134,8 @@ export class Restoration {
     );
     if (changes === undefined) return false;
     if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
-    this.#untilMs = Math.max(this.#untilMs, writtenMs);
-    this.#sweptUntilMs = this.lastWrittenMs;
+    this.untilMs = Math.max(this.untilMs, writtenMs);
+    this.sweptUntilMs = this.lastWrittenMs;
     // A client may have destroyed one of these sessions since the start.
     for (const delta of changes) this.#parts.sessions.arrived(delta, delta, at);
     this.makeRoom(at.wallMs);
@@ -175,13 +157,13 @@ export class Restoration {
     };
     const filter = (reader: RecordReader): boolean => {
       const isKept = needsMerge(reader);
-      if (!isKept) this.#deltas += 1;
+      if (!isKept) this.deltas += 1;
       return isKept;
     };
     const all = codec.open(block, kind === "snapshot" || takes ? filter : undefined);
     const deltas =
       kind === "outdated" ? all?.filter((delta) => this.#isNeededByTombstone(delta)) : all;
-    this.#deltas += deltas?.length ?? 0;
+    this.deltas += deltas?.length ?? 0;
     return kind === "journal" ? deltas && joinDeltas(deltas) : deltas;
   }
 
@@ -197,15 +179,15 @@ export class Restoration {
 
   /** Merges a block of a disk that has become readable after the start, and whose last block is of `lastMs`. */
   takeLate(block: Uint8Array, writtenMs: number, lastMs: number, now: Now): void {
-    this.#lastBlockMs = this.#sweptUntilMs = Math.min(lastMs, now.wallMs);
+    this.#lastBlockMs = this.sweptUntilMs = Math.min(lastMs, now.wallMs);
     this.#sweeps = 0;
     this.#replay(() => this.bring(block, writtenMs, now));
   }
 
   /** Enforces the store's limits. Call it in each tick in which the store may not be swept. */
   makeRoom(wallMs: number): void {
-    if (this.#stage === "reading") this.#room.makeWhileReading(this.#untilMs, wallMs);
-    else this.#room.makeAfterReading(this.#untilMs, wallMs);
+    if (this.#stage === "reading") this.#room.makeWhileReading(this.untilMs, wallMs);
+    else this.#room.makeAfterReading(this.untilMs, wallMs);
   }
 
   /** Call it after each batch of a sweep. */
@@ -219,19 +201,19 @@ export class Restoration {
     if (memory.enforcedBy === "restore") return;
     this.#sweeps += 1;
     // An empty disk has brought back nothing that a further sweep could find.
-    const sweepsNeeded = this.#sweptUntilMs > 0 ? limits.restoreSweeps : 1;
+    const sweepsNeeded = this.sweptUntilMs > 0 ? limits.restoreSweeps : 1;
     if (this.#sweeps < sweepsNeeded) return;
     this.#stage = "done";
     this.#sweeps = 0;
-    this.#sweptUntilMs = 0;
+    this.sweptUntilMs = 0;
   }
 
   /** Merges from this node's own disk, which needs no second copy of these changes in its journal. */
   #replay<T>(merge: () => T): T {
     if (this.#stage === "done") this.#stage = "sweeping";
-    this.#isReplaying = true;
+    this.isReplaying = true;
     const result = this.#parts.store.journal.without(merge);
-    this.#isReplaying = false;
+    this.isReplaying = false;
     return result;
   }
 
@@ -297,6 +279,6 @@ export class Restoration {
     if (delta.life === undefined) return;
     const isNew = store.eviction.storeAsStub(delta, writtenMs);
     // `isNew` is undefined if not even a stub fits. The session counts as dropped then too.
-    if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
+    if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.withoutRoom += 1;
   }
 }

@@ -9,27 +9,23 @@ import { mayKnowMore } from "../peer-view.ts";
 export class Shortfall {
   readonly donor: Peer;
   readonly expected: number;
-  #missing: number;
   readonly #untilMs: number;
+  missing: number;
 
   constructor(donor: Peer, held: number, nowMs: number) {
     this.donor = donor;
     this.expected = donor.count + donor.stubs;
-    this.#missing = this.expected - held;
+    this.missing = this.expected - held;
     this.#untilMs = nowMs + limits.peerForgetMs;
-  }
-
-  get missing(): number {
-    return this.#missing;
   }
 
   /** Anti-entropy has brought records, for instance from the disk of the restarted donor. */
   received(records: number): void {
-    this.#missing -= records;
+    this.missing -= records;
   }
 
   isOver(nowMs: number): boolean {
     const isBack = this.donor.state === "up" && !mayKnowMore(this.donor);
-    return isBack || this.#missing <= 0 || nowMs >= this.#untilMs;
+    return isBack || this.missing <= 0 || nowMs >= this.#untilMs;
   }
 }

@@ -26,10 +26,11 @@ type Parts = Uses<"boot" | "peers" | "outbox" | "budget" | "prng" | "counters" |
  */
 export class FailureDetector {
   readonly #parts: Parts;
+  /** A lower bound on the time of the next ping, suspicion or verdict. */
+  dueMs = Number.POSITIVE_INFINITY;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** When this node stopped hearing all its peers, or Infinity. */
   #isolatedMs = Number.POSITIVE_INFINITY;
-  #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -43,7 +44,7 @@ export class FailureDetector {
   /** Clears any suspicion of the peer, and vouches for it to the nodes that asked. */
   heard(peer: Peer): void {
     const { boot, suspicion, state } = peer;
-    this.#dueMs = Math.min(this.#dueMs, nextMs(peer));
+    this.dueMs = Math.min(this.dueMs, nextMs(peer));
     if (this.isolated && state === "up") this.#endIsolation(peer.lastHeardMs);
     if (suspicion.suspected) {
       suspicion.suspected = false;
@@ -108,8 +109,8 @@ export class FailureDetector {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#dueMs) return;
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Number.POSITIVE_INFINITY;
     this.#detectIsolation(nowMs);
     const patienceMs = this.isolated ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
     const heard = this.#heardLately(nowMs);
@@ -129,13 +130,8 @@ export class FailureDetector {
         this.#ping(peer);
       }
       if (isSuspectDue) this.#suspect(peer, heard, nowMs);
-      this.#dueMs = Math.min(this.#dueMs, nextMs(peer), verdictMs(peer, patienceMs));
+      this.dueMs = Math.min(this.dueMs, nextMs(peer), verdictMs(peer, patienceMs));
     }
-  }
-
-  /** A lower bound on the time of the next ping, suspicion or verdict. */
-  get dueMs(): number {
-    return this.#dueMs;
   }
 
   /** Discounts silence during a pause of this process, since datagrams may still be unread. */
@@ -153,7 +149,7 @@ export class FailureDetector {
       peer.suspicion.pingAtOnce = true;
       this.#parts.peers.observer.peerWasSilent(peer);
     }
-    this.#dueMs = nowMs;
+    this.dueMs = nowMs;
   }
 
   /** Marks this node isolated if it has several peers and hears none of them. */

@@ -23,8 +23,8 @@ export class Group implements GroupOutbox {
   readonly #mode: GossipMode;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
+  datagramBytes: number = protocolLimits.datagramBytesUsual;
   #copies: readonly Address[] = [];
-  #datagramBytes: number = protocolLimits.datagramBytesUsual;
 
   constructor(mode: GossipMode, outbox: Outbox, counters: Counters) {
     this.#mode = mode;
@@ -63,10 +63,6 @@ export class Group implements GroupOutbox {
     return this.#copies.length + (this.#mode === "unicast" ? 0 : 1);
   }
 
-  get datagramBytes(): number {
-    return this.#datagramBytes;
-  }
-
   /**
    * Begins or ends the copies to a peer whom this node's multicast does not reach. Only nodes in
    * multicast mode look for missing multicast, so a node in unicast mode asks for copies in return.
@@ -92,6 +88,6 @@ export class Group implements GroupOutbox {
     }
     this.#copies = copies;
     const isAlone = datagramBytes === Number.POSITIVE_INFINITY;
-    this.#datagramBytes = isAlone ? protocolLimits.datagramBytesUsual : datagramBytes;
+    this.datagramBytes = isAlone ? protocolLimits.datagramBytesUsual : datagramBytes;
   }
 }

@@ -17,7 +17,7 @@ import { limits } from "./limits.ts";
  */
 export class HeartbeatSchedule {
   readonly #prng: Prng;
-  #isInStep = true;
+  isInStep = true;
   #regularMs = 0;
   #renewalsMs = 0;
   #ladderMs = Number.POSITIVE_INFINITY;
@@ -25,10 +25,6 @@ export class HeartbeatSchedule {
 
   constructor(prng: Prng) {
     this.#prng = prng;
-  }
-
-  get isInStep(): boolean {
-    return this.#isInStep;
   }
 
   /** Resets the interval to its minimum. */
@@ -51,7 +47,7 @@ export class HeartbeatSchedule {
     const nowMs = now.monotonicMs;
     if (nowMs < this.dueMs) return false;
     if (!isBusy && nowMs < this.#renewalsMs - limits.heartbeatEarlyMs) return false;
-    this.#isInStep = !isBusy;
+    this.isInStep = !isBusy;
     this.#renewalsMs = isBusy
       ? nowMs + protocolLimits.heartbeatMs * (0.9 + 0.2 * this.#prng.fraction())
       : nextMultipleMs(2 * limits.heartbeatStepMs, now);
@@ -61,7 +57,7 @@ export class HeartbeatSchedule {
 
   sent(now: Now): void {
     const nowMs = now.monotonicMs;
-    this.#regularMs = this.#isInStep
+    this.#regularMs = this.isInStep
       ? nextMultipleMs(limits.heartbeatStepMs, now)
       : this.#renewalsMs;
     if (nowMs < this.#ladderMs) return;

@@ -26,7 +26,7 @@ interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"
  */
 export class MemberGossip {
   readonly #parts: Parts;
-  #dueMs = Number.POSITIVE_INFINITY;
+  dueMs = Number.POSITIVE_INFINITY;
   /** When the latest member came up. */
   #newestMs = Number.NEGATIVE_INFINITY;
 
@@ -34,17 +34,13 @@ export class MemberGossip {
     this.#parts = parts;
   }
 
-  get dueMs(): number {
-    return this.#dueMs;
-  }
-
   tick(nowMs: number): void {
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    this.dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#parts.peers.all()) {
       if (!peer.isActive) continue;
       if (peer.upSinceMs > this.#newestMs) this.#announce(peer, nowMs);
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
-      this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
+      this.dueMs = Math.min(this.dueMs, peer.listRequest.dueMs);
     }
   }
 

@@ -21,10 +21,11 @@ import type { PathFault, Via } from "./reachability.ts";
 export class MulticastMonitor {
   readonly #outbox: Outbox;
   readonly #counters: Counters;
+  /** A lower bound on the time of the next check or request. */
+  dueMs = Number.POSITIVE_INFINITY;
   /** When multicast of any peer last arrived. */
   #multicastMs = Number.NEGATIVE_INFINITY;
   #rejoinDueMs = Number.NEGATIVE_INFINITY;
-  #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(outbox: Outbox, counters: Counters) {
     this.#outbox = outbox;
@@ -33,7 +34,7 @@ export class MulticastMonitor {
 
   heard(peer: Peer, via: Via, nowMs: number): void {
     this.#note(peer, via, nowMs);
-    this.#dueMs = Math.min(this.#dueMs, dueMsOf(peer));
+    this.dueMs = Math.min(this.dueMs, dueMsOf(peer));
   }
 
   #note(peer: Peer, via: Via, nowMs: number): void {
@@ -61,12 +62,12 @@ export class MulticastMonitor {
   }
 
   tick(peers: PeerTable, nowMs: number): void {
-    if (nowMs < this.#dueMs) return;
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Number.POSITIVE_INFINITY;
     for (const peer of peers.all()) {
       if (peer.state !== "up") continue;
       if (nowMs >= dueMsOf(peer)) this.#judge(peer, nowMs);
-      this.#dueMs = Math.min(this.#dueMs, dueMsOf(peer));
+      this.dueMs = Math.min(this.dueMs, dueMsOf(peer));
     }
   }
 
@@ -79,11 +80,6 @@ export class MulticastMonitor {
     reachability.askDueMs = nowMs + limits.copiesEveryMs;
     this.#ask(peer, limits.copiesLeaseMs);
     if (reachability.fault !== "not_this_peer") this.#rejoin(nowMs);
-  }
-
-  /** A lower bound on the time of the next check or request. */
-  get dueMs(): number {
-    return this.#dueMs;
   }
 
   #recovered(peer: Peer): void {

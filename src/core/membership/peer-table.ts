@@ -47,7 +47,8 @@ export class PeerTable {
   readonly #peers = new Map<BootId, PeerEntry>();
   /** When the throttle last dropped a datagram of an unknown boot. */
   throttledAtMs = Number.NEGATIVE_INFINITY;
-  #dueMs = Number.POSITIVE_INFINITY;
+  /** A lower bound on the time of the next verification ping or removal of a peer. */
+  dueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts, observer: PeerObserver) {
     this.#parts = parts;
@@ -156,8 +157,8 @@ export class PeerTable {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#dueMs) return;
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.values()) {
       if (peer.state === "up") continue;
       // Times are compared as sums throughout, since differences would round.
@@ -168,11 +169,6 @@ export class PeerTable {
       if (nowMs >= peer.proveDueMs) this.#sendChallenge(peer, nowMs);
       this.#schedule(peer);
     }
-  }
-
-  /** A lower bound on the time of the next verification ping or removal of a peer. */
-  get dueMs(): number {
-    return this.#dueMs;
   }
 
   /**
@@ -190,7 +186,7 @@ export class PeerTable {
 
   #schedule(peer: PeerEntry): void {
     const forgetMs = peer.lastHeardMs + forgetMsOf(peer);
-    this.#dueMs = Math.min(this.#dueMs, peer.proveDueMs, forgetMs);
+    this.dueMs = Math.min(this.dueMs, peer.proveDueMs, forgetMs);
   }
 
   get(boot: BootId): Peer | undefined {

@@ -28,8 +28,9 @@ export class ReplayWindow {
   /** The last bytes of received datagrams by counter, and the counters that they belong to. */
   readonly #tails = new Uint32Array(limits.tailsKept);
   readonly #tailCounters = new Float64Array(limits.tailsKept);
+  /** The counter of the datagram that was taken last. */
+  taken = 0;
   #newest = 0;
-  #taken = 0;
   /** The sender's hybrid clock in the newest datagram. */
   #newestClock = 0;
 
@@ -47,15 +48,10 @@ export class ReplayWindow {
     return this.#tailCounters[at] === counter && this.#tails[at] !== tail;
   }
 
-  /** The counter of the datagram that was taken last. */
-  get taken(): number {
-    return this.#taken;
-  }
-
   /** Notes an authentic datagram. Call it once for each. */
   take({ counter, tail, clock }: Dated, via: Via): Novelty {
     if (!this.#seen[via].add(counter)) return "replayed";
-    this.#taken = counter;
+    this.taken = counter;
     this.#tails[counter % limits.tailsKept] = tail;
     this.#tailCounters[counter % limits.tailsKept] = counter;
     if (this.#seen[via === "unicast" ? "multicast" : "unicast"].holds(counter)) return "copy";

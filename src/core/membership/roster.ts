@@ -45,10 +45,10 @@ interface Parts extends Uses<"peers"> {
 export class Roster {
   readonly #parts: Parts;
   readonly #entries = new Map<Address, Entry>();
+  dueMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
   #wallMs = 0;
   #reviewMs = Number.NEGATIVE_INFINITY;
-  #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -60,7 +60,7 @@ export class Roster {
       if (this.#entries.has(member.address)) continue;
       const pauseMs = member.isLeftRunning ? limits.seedGreetMs : limits.rosterAwayGreetMs;
       this.#entries.set(member.address, { member, greetMs: 0, pauseMs });
-      this.#dueMs = Number.NEGATIVE_INFINITY;
+      this.dueMs = Number.NEGATIVE_INFINITY;
     }
   }
 
@@ -85,21 +85,17 @@ export class Roster {
       .map(({ features }) => features);
   }
 
-  get dueMs(): number {
-    return this.#dueMs;
-  }
-
   tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    if (nowMs < Math.min(this.#dueMs, this.#reviewMs)) return;
+    if (nowMs < Math.min(this.dueMs, this.#reviewMs)) return;
     this.#reviewMs = nowMs + limits.rosterReviewMs;
     this.#review();
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    this.dueMs = Number.POSITIVE_INFINITY;
     for (const [address, entry] of this.#entries) {
       if (entry.member.goneMs === undefined) continue;
       if (nowMs >= entry.greetMs) this.#greet(address, entry, nowMs);
-      this.#dueMs = Math.min(this.#dueMs, entry.greetMs);
+      this.dueMs = Math.min(this.dueMs, entry.greetMs);
     }
   }
 

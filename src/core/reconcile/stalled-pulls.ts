@@ -20,13 +20,9 @@ interface Pull {
  */
 export class StalledPulls {
   readonly #pulls = lru<number, Pull>(limits.stalledPullsMax);
-  #foundMs = Number.NEGATIVE_INFINITY;
-  #repeatedMs = Number.NEGATIVE_INFINITY;
-
   /** When a range last came up for the third time or more. That is a difference, but no stall yet. */
-  get repeatedMs(): number {
-    return this.#repeatedMs;
-  }
+  repeatedMs = Number.NEGATIVE_INFINITY;
+  #foundMs = Number.NEGATIVE_INFINITY;
 
   /** Records the ranges that a round is about to pull. */
   note(ranges: readonly TrieRange[], store: Store, nowMs: number): void {
@@ -47,7 +43,7 @@ export class StalledPulls {
     if (isSame && nowMs < last.askedMs + limits.roundEveryMs) return;
     const { sinceMs, times } = isSame ? last : { sinceMs: nowMs, times: 0 };
     this.#pulls.set(name, { own, sinceMs, askedMs: nowMs, times: times + 1 });
-    if (times + 1 >= limits.differsAgainTimes) this.#repeatedMs = nowMs;
+    if (times + 1 >= limits.differsAgainTimes) this.repeatedMs = nowMs;
     if (times + 1 >= limits.stalledPullTimes && nowMs >= sinceMs + limits.stalledPullMs) {
       this.#foundMs = nowMs;
     }
@@ -55,7 +51,7 @@ export class StalledPulls {
 
   clear(): void {
     if (this.#pulls.size > 0) this.#pulls.clear();
-    this.#repeatedMs = Number.NEGATIVE_INFINITY;
+    this.repeatedMs = Number.NEGATIVE_INFINITY;
     this.#foundMs = Number.NEGATIVE_INFINITY;
   }
 
