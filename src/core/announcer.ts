@@ -4,29 +4,14 @@ import type { HashKey } from "../session/fingerprint.ts";
 import { hasLife, type Life } from "../session/record.ts";
 import { compareStamps, stampWallMs } from "../session/stamp.ts";
 import { isMinorEnd } from "../session/tombstone.ts";
-import type { Counters } from "./counters.ts";
-import type { Join } from "./lifecycle/join.ts";
-import type { Restoration } from "./lifecycle/restoration.ts";
-import type { Evidence } from "./membership/evidence.ts";
-import type { PeerTable } from "./membership/peer-table.ts";
 import { limits } from "./reads/limits.ts";
-import type { Reads } from "./reads/reads.ts";
 import type { Change, Observer } from "./store/change.ts";
 import { isPast } from "./store/expiry/expiry-wheel.ts";
 import { deadlinesOf, visibleUntilMs } from "./store/expiry/lifetime.ts";
 import { UnconfirmedExpiries } from "./store/expiry/unconfirmed-expiries.ts";
-import { latestOf, type Store } from "./store/store.ts";
+import { latestOf } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
-
-interface Parts {
-  readonly store: Store;
-  readonly restoration: Restoration;
-  readonly join: Join;
-  readonly evidence: Evidence;
-  readonly peers: PeerTable;
-  readonly reads: Reads;
-  readonly counters: Counters;
-}
+import type { Parts } from "./wiring.ts";
 
 /**
  * Decides which changes of the store are events for clients. Apps act on an event: they close a

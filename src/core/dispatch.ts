@@ -14,65 +14,24 @@ import {
   type HistoryFrame,
   type LeaseFrame,
   type MembershipFrame,
-  type Publish,
-  type Published,
   paddingTransfer,
   type Receipt,
   Tag,
 } from "../protocol/frames.ts";
-import type { WriteBarrier } from "./consistency/write-barrier.ts";
-import type { Intake } from "./intake.ts";
-import type { SlowPeers } from "./latency/slow-peers.ts";
-import type { Leases } from "./leases/leases.ts";
-import type { Join } from "./lifecycle/join.ts";
-import type { Group } from "./membership/group.ts";
-import type { Membership } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
-import type { Uses } from "./membership/uses.ts";
-import type { Messages } from "./messages/messages.ts";
-import type { Fetcher } from "./reads/fetcher.ts";
-import type { Receipts } from "./reads/receipts.ts";
-import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
-import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
-import type { Donor } from "./reconcile/donor.ts";
-import type { Puller } from "./reconcile/puller.ts";
-import type { Refill } from "./reconcile/refill.ts";
-import type { StubChecks } from "./reconcile/stub-checks.ts";
-import type { OutgoingStream } from "./stream/outgoing-stream.ts";
+import type { BaseMiss } from "./reconcile/base-misses.ts";
 import { progressOf } from "./stream/peer-progress.ts";
 import { receiverOf, streamOf, syncEventsOf } from "./stream/peer-stream.ts";
-import type { Histories } from "./time/histories.ts";
-
-interface FrameHandlers
-  extends Uses<"boot" | "peers" | "budget" | "counters" | "phase" | "heartbeat"> {
-  readonly slowPeers: SlowPeers;
-  readonly barrier: WriteBarrier;
-  readonly receipts: Receipts;
-  readonly leases: Leases;
-  readonly messages: Messages;
-  readonly membership: Membership;
-  readonly outbox: Group;
-  readonly stream: OutgoingStream;
-  readonly intake: Intake;
-  readonly baseMisses: BaseMisses;
-  readonly donor: Donor;
-  readonly puller: Puller;
-  readonly antiEntropy: AntiEntropy;
-  readonly refill: Refill;
-  readonly stubChecks: StubChecks;
-  readonly fetcher: Fetcher;
-  readonly join: Join;
-  readonly histories: Histories;
-}
+import type { Parts } from "./wiring.ts";
 
 /** Passes each frame of a known peer to the part of the replica that handles it. */
 export class Dispatch {
-  readonly #to: FrameHandlers;
+  readonly #to: Parts;
   /** Peers that have asked for a heartbeat, and get it once they are verified. */
   readonly #helloWaits = new WeakSet<Peer>();
   #now: Now = { monotonicMs: 0, wallMs: 0 };
 
-  constructor(to: FrameHandlers) {
+  constructor(to: Parts) {
     this.#to = to;
   }
 
@@ -96,7 +55,7 @@ export class Dispatch {
         return;
       case Tag.nak:
         progressOf(peer).lost();
-        to.stream.repair(frame, receiverOf(peer), monotonicMs);
+        to.outgoing.repair(frame, receiverOf(peer), monotonicMs);
         return;
       case Tag.nakMiss:
         this.#count(streamOf(peer).incoming.forget(frame.oldest));
@@ -137,7 +96,8 @@ export class Dispatch {
         return;
       case Tag.publish:
       case Tag.published:
-        this.#onMessages(peer, frame);
+        if (frame.boot === to.boot) to.messages.receive(peer, frame, monotonicMs);
+        else this.#count(false);
         return;
       case Tag.echoRequest:
       case Tag.echoReply:
@@ -281,7 +241,7 @@ export class Dispatch {
       return;
     }
     this.#to.budget.earn();
-    if (frame.tag === Tag.fragment) this.#to.stream.largeBlocks.note(frame, monotonicMs);
+    if (frame.tag === Tag.fragment) this.#to.outgoing.largeBlocks.note(frame, monotonicMs);
     const block = frame.tag === Tag.delta ? frame.block : reassembly.add(frame, monotonicMs);
     if (block === undefined) {
       // This node confirms the end of a block that began before it met the peer, and lacks the rest.
@@ -304,12 +264,6 @@ export class Dispatch {
     else if (frame.tag === Tag.receipt) barrier.onReceipt(peer, frame, monotonicMs);
     else if (frame.tag === Tag.commit) receipts.onCommit(peer, frame, monotonicMs);
     else leases.receive(peer.boot, frame);
-  }
-
-  #onMessages(peer: Peer, frame: Publish | Published): void {
-    const { boot, messages } = this.#to;
-    if (frame.boot === boot) messages.receive(peer, frame, this.#now.monotonicMs);
-    else this.#count(false);
   }
 
   #onFound(peer: Peer, found: Found): void {

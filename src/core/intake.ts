@@ -43,7 +43,12 @@ const unbornAgeMsMax = protocolLimits.unbornRetentionMs - protocolLimits.underWa
 
 type FetchOutcome = "complete" | "partial" | "rejected";
 
-export interface IntakeHooks {
+interface Parts {
+  readonly codec: DeltaCodec;
+  readonly store: Store;
+  readonly clock: HybridClock;
+  readonly counters: Counters;
+  readonly backing: BackingSeam;
   readonly olderCopies: Pick<OlderCopies, "markArrival">;
   isJoining(): boolean;
   /** A peer has written to this session, whether or not this node kept the write. */
@@ -53,7 +58,6 @@ export interface IntakeHooks {
   /** A peer's stub stands for a state that this node has not seen. */
   stubArrived(idHash: Hash64): void;
   wholeArrived(idHash: Hash64): void;
-  backing(): BackingSeam;
   offer(peer: Peer, ranges: readonly TrieRange[]): void;
 }
 
@@ -63,24 +67,14 @@ export interface IntakeHooks {
  * whole record for every remote write would evict the sessions that local clients use.
  */
 export class Intake {
-  readonly #codec: DeltaCodec;
+  readonly #parts: Parts;
   readonly #store: Store;
-  readonly #clock: HybridClock;
   readonly #counters: Counters;
-  readonly #hooks: IntakeHooks;
 
-  constructor(
-    codec: DeltaCodec,
-    store: Store,
-    clock: HybridClock,
-    counters: Counters,
-    hooks: IntakeHooks,
-  ) {
-    this.#hooks = hooks;
-    this.#codec = codec;
-    this.#store = store;
-    this.#clock = clock;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#store = parts.store;
+    this.#counters = parts.counters;
   }
 
   /**
@@ -94,7 +88,7 @@ export class Intake {
     now: Now,
     onMiss: (miss: BaseMiss) => void,
   ): boolean {
-    const { block, differences } = this.#codec.differences.split(bytes) ?? { block: bytes };
+    const { block, differences } = this.#parts.codec.differences.split(bytes) ?? { block: bytes };
     const deltas = this.#decode(block);
     if (deltas === undefined) return false;
     this.#counters.stream.deltasReceived += deltas.length;
@@ -104,7 +98,7 @@ export class Intake {
       return false;
     }
     // Refusing is safe: the peer keeps its writes until they are in the backing store.
-    if (this.#hooks.backing().refusesDeltas) {
+    if (this.#parts.backing.refusesDeltas) {
       this.#counters.backing.deltasRefused += deltas.length;
       return false;
     }
@@ -146,7 +140,7 @@ export class Intake {
     if (compareStamps(record.floor, stamp) >= 0) return sent;
     const base = baseIn(record, names);
     if (compareHashes(versionOf(base, record.idHash), version) !== 0) return undefined;
-    const attributes = this.#codec.differences.rebuild(base, difference);
+    const attributes = this.#parts.codec.differences.rebuild(base, difference);
     return attributes && { id, life, floor, attributes, expiry };
   }
 
@@ -192,7 +186,7 @@ export class Intake {
       if (outcome === "skewed") skewed += 1;
     };
     const oldTime = stampTimeOf(now.wallMs - protocolLimits.underWayMs);
-    const isJoining = this.#hooks.isJoining();
+    const isJoining = this.#parts.isJoining();
     // If digests omit aged tombstones, no round brings the peer the one that ends its copy.
     const { trie, records } = this.#store;
     const ended: TrieRange[] = [];
@@ -224,13 +218,13 @@ export class Intake {
         count(outcome);
       }
     }
-    this.#hooks.offer(peer, ended);
+    this.#parts.offer(peer, ended);
     return { changes, skipped, skewed };
   }
 
   /** Follows the peer's hybrid clock, or notes how far it is ahead without following it. */
   noteClock(peer: Peer, time: number, { wallMs }: Now): void {
-    const isAccepted = this.#clock.observe(time, wallMs);
+    const isAccepted = this.#parts.clock.observe(time, wallMs);
     if (isAccepted && streamOf(peer).skewMs > 0) roundsOf(peer).compareSoon();
     streamOf(peer).skewMs = isAccepted ? 0 : stampWallMs(time) - wallMs;
   }
@@ -245,12 +239,12 @@ export class Intake {
       (!own || compareHashes(own.fingerprint, merged.fingerprint) !== 0) &&
       !isDead(merged)
     )
-      this.#hooks.stubArrived(stub.idHash);
+      this.#parts.stubArrived(stub.idHash);
     return outcomeOf(isNews);
   }
 
   #decode(block: Uint8Array): SessionDelta[] | undefined {
-    const deltas = this.#codec.open(block);
+    const deltas = this.#parts.codec.open(block);
     if (deltas === undefined) this.#counters.stream.badBlocks += 1;
     return deltas;
   }
@@ -274,7 +268,7 @@ export class Intake {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     this.#counters.stream.stubDeltas += 1;
     this.#store.markStubStale(delta);
-    this.#hooks.written(delta.id);
+    this.#parts.written(delta.id);
     return "stub";
   }
 
@@ -296,9 +290,9 @@ export class Intake {
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const isNews = store.eviction.storeAsStub(delta, now.wallMs);
-    if (hadStub && !isPart) this.#hooks.wholeArrived(store.records.hashOf(delta.id));
-    if (hadStub || isNews === undefined) this.#hooks.arrived(delta, delta, now, "stub");
-    else if (isNews) this.#hooks.arrived(delta, delta, now);
+    if (hadStub && !isPart) this.#parts.wholeArrived(store.records.hashOf(delta.id));
+    if (hadStub || isNews === undefined) this.#parts.arrived(delta, delta, now, "stub");
+    else if (isNews) this.#parts.arrived(delta, delta, now);
     // The stub matches this state and the record fits, so the record replaces the stub.
     return isNews === false && fits ? this.#apply(peer, delta, now) : outcomeOf(isNews);
   }
@@ -330,7 +324,7 @@ export class Intake {
 
   #isSkewed(peer: Peer, delta: SessionDelta, now: Now): boolean {
     const time = latestTime(delta);
-    if (this.#clock.observe(time, now.wallMs)) return false;
+    if (this.#parts.clock.observe(time, now.wallMs)) return false;
     this.#counters.stream.skewedDeltas += 1;
     syncEventsOf(peer).lost();
     this.noteClock(peer, time, now);
@@ -347,23 +341,23 @@ export class Intake {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const held = found ?? this.#store.find(delta.id);
     const wasExpired = held?.place === "expired";
-    const marked = this.#hooks.olderCopies.markArrival(held, delta, now.wallMs);
+    const marked = this.#parts.olderCopies.markArrival(held, delta, now.wallMs);
     const applied = this.#store.apply(marked, now.wallMs, held);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
-      this.#hooks.backing().late(peer, delta, isOfStream, now);
+      this.#parts.backing.late(peer, delta, isOfStream, now);
       // An already expired write leaves nothing to store, so it is no gap in the stream.
       return isOfStream ? "known" : "late";
     }
-    if (isOfStream) this.#hooks.backing().streamed(peer, applied.record, delta, now);
-    else this.#hooks.backing().pulled(peer, applied.record, delta, applied.changed);
+    if (isOfStream) this.#parts.backing.streamed(peer, applied.record, delta, now);
+    else this.#parts.backing.pulled(peer, applied.record, delta, applied.changed);
     if (!applied.changed) return "known";
     this.#counters.stream.deltasApplied += 1;
-    this.#hooks.written(delta.id);
+    this.#parts.written(delta.id);
     // The record may be too large for this node.
     const isHere = !applied.record.isEvicted;
     // Even a renewal revives the whole expired record, and its owner may have logged out since.
-    this.#hooks.arrived(
+    this.#parts.arrived(
       applied.record,
       wasExpired ? wholeDelta(applied.record) : delta,
       now,

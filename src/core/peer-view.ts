@@ -235,18 +235,11 @@ export function queuedMs(peer: Peer): number {
   return latencyOf(peer).roundTrips.leastMs - baseRoundTripMs(peer);
 }
 
-/** The measurements of the link to a peer, for statistics and warnings. */
-export interface Link {
-  readonly confirmMs: number | undefined;
-  /** Whether repair has given up on a part of the peer's stream that is still missing. */
-  readonly hasGap: boolean;
-  readonly lags: boolean;
-  readonly missedShare: number;
-  readonly missingSequences: number;
-  readonly skewMs: number;
-}
-
-export function linkTo(peer: Peer): Link {
+/**
+ * The measurements of the link to a peer, for statistics and warnings. `hasGap`: repair has given up
+ * on a part of the peer's stream that is still missing.
+ */
+export function linkTo(peer: Peer) {
   const { confirmMs } = latencyOf(peer).roundTrips;
   const { incoming, feedback, skewMs, sync } = streamOf(peer);
   const { lags, share: missedShare } = feedback;

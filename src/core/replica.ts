@@ -3,6 +3,8 @@ import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import { type Datagram, type Frame, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { stampWallMs } from "../session/stamp.ts";
+import { Announcer } from "./announcer.ts";
+import { Dispatch } from "./dispatch.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
 import { limits } from "./membership/limits.ts";
@@ -13,6 +15,7 @@ import { isSteady } from "./peer-view.ts";
 import { hasSameSessions } from "./reconcile/sameness.ts";
 import { isRoutine } from "./routine.ts";
 import { receiveBuffersOf, receiverOf } from "./stream/peer-stream.ts";
+import { Sweep } from "./sweep.ts";
 import { type Parts, type ReplicaOptions, wireParts } from "./wiring.ts";
 
 export type { ReplicaOptions };
@@ -65,7 +68,7 @@ export class Replica {
   readonly leases: Parts["leases"];
   readonly reads: Parts["reads"];
   readonly ownerSearch: Parts["ownerSearch"];
-  readonly announcer: Parts["announcer"];
+  readonly announcer: Announcer;
   readonly peers: Parts["membership"]["peers"];
   readonly discovery: Parts["membership"]["discovery"];
   readonly roster: Parts["membership"]["roster"];
@@ -75,6 +78,7 @@ export class Replica {
   keys: readonly number[] = [];
   readonly #options: ReplicaOptions;
   readonly #parts: Parts;
+  readonly #dispatch: Dispatch;
   readonly #timed: readonly TimedPart[];
   readonly #receivers = { up: () => Array.from(this.peers.up(), receiverOf) };
   #now: Now = { monotonicMs: 0, wallMs: 0 };
@@ -117,19 +121,20 @@ export class Replica {
     this.leases = parts.leases;
     this.reads = parts.reads;
     this.ownerSearch = parts.ownerSearch;
-    this.announcer = parts.announcer;
+    this.announcer = new Announcer(parts, codec, options.hashKey);
     this.peers = parts.membership.peers;
     this.discovery = parts.membership.discovery;
     this.roster = parts.membership.roster;
     this.evidence = parts.membership.evidence;
     this.backing = parts.cache;
+    this.#dispatch = new Dispatch(parts);
     this.#timed = this.#timedParts(parts);
   }
 
   /** The parts that have timers, in the order of a tick. Deadlines and pauses use the same list. */
   #timedParts(parts: Parts): TimedPart[] {
     return [
-      parts.sweep,
+      new Sweep(parts),
       { tick: (nowMs) => parts.group.tick(this.peers, nowMs) },
       { tick: (nowMs, now) => this.#send(nowMs, now) },
       parts.membership,
@@ -146,7 +151,7 @@ export class Replica {
       parts.freshness,
       parts.barrier,
       parts.leases,
-      parts.announcer,
+      this.announcer,
       parts.reads,
       parts.ownerSearch,
       parts.messages,
@@ -222,7 +227,7 @@ export class Replica {
 
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
-    const { agreement, intake, dispatch, gaps } = this.#parts;
+    const { agreement, intake, gaps } = this.#parts;
     if (datagram.boot === this.boot) return;
     this.#now = now;
     const wasSteady = isSteady(this.peers.get(datagram.boot));
@@ -231,7 +236,7 @@ export class Replica {
     agreement.arriving(peer, datagram, now);
     if (peer.trusted) intake.noteClock(peer, datagram.clock, now);
     else peer.clock.noteUnverified(datagram.clock, now.monotonicMs);
-    for (const frame of datagram.frames) dispatch.take(peer, frame, now);
+    for (const frame of datagram.frames) this.#dispatch.take(peer, frame, now);
     gaps.note(peer);
     if (peer.trusted) this.#now = agreement.heard(peer, datagram, now);
     if (wasSteady && isRoutine(datagram, peer, now.monotonicMs)) return;

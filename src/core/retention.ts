@@ -1,9 +1,7 @@
 import type { Now } from "../base/now.ts";
-import type { PeerTable } from "./membership/peer-table.ts";
 import { roundsOf } from "./reconcile/rounds.ts";
-import type { OlderCopies } from "./store/expiry/older-copies.ts";
 import { limits } from "./store/limits.ts";
-import type { Store } from "./store/store.ts";
+import type { Parts } from "./wiring.ts";
 
 /**
  * Decides how long tombstones are kept. They count in the digest, so nodes that dropped them at
@@ -14,18 +12,14 @@ import type { Store } from "./store/store.ts";
  * no tombstones.
  */
 export class Retention {
-  readonly #store: Store;
-  readonly #peers: PeerTable;
-  readonly #olderCopies: OlderCopies;
+  readonly #parts: Parts;
   readonly #ownMs: number;
   /** When the retention drops unless a node with a longer one returns, or Infinity. */
   #fallsMs = Number.POSITIVE_INFINITY;
 
-  constructor(store: Store, peers: PeerTable, olderCopies: OlderCopies) {
-    this.#olderCopies = olderCopies;
-    this.#store = store;
-    this.#peers = peers;
-    this.#ownMs = store.tombstoneRetentionMs;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#ownMs = parts.store.tombstoneRetentionMs;
   }
 
   check(now: Now): void {
@@ -35,27 +29,29 @@ export class Retention {
 
   /** A peer that counts as down may still be heard, and then it may still get writes. */
   #checkLostPeers({ monotonicMs, wallMs }: Now): void {
-    for (const { state, wasUp, lastHeardMs } of this.#peers.all()) {
+    const { peers, olderCopies } = this.#parts;
+    for (const { state, wasUp, lastHeardMs } of peers.all()) {
       const silentMs = monotonicMs - lastHeardMs;
       const isLost = state === "left" || (state !== "up" && silentMs > limits.lateTtlLostMs);
-      if (wasUp && isLost) this.#olderCopies.peerLost(wallMs - silentMs, state === "left", wallMs);
+      if (wasUp && isLost) olderCopies.peerLost(wallMs - silentMs, state === "left", wallMs);
     }
   }
 
   #checkTime({ monotonicMs, wallMs }: Now): void {
+    const { peers, store } = this.#parts;
     let longestMs = this.#ownMs;
-    for (const { tombstoneRetentionMs } of this.#peers.up()) {
+    for (const { tombstoneRetentionMs } of peers.up()) {
       longestMs = Math.max(longestMs, tombstoneRetentionMs);
     }
-    const keptMs = this.#store.tombstoneRetentionMs;
+    const keptMs = store.tombstoneRetentionMs;
     if (longestMs < keptMs) {
       this.#fallsMs = Math.min(this.#fallsMs, monotonicMs + limits.retentionFallsAfterMs);
       if (monotonicMs < this.#fallsMs) return;
     }
     this.#fallsMs = Number.POSITIVE_INFINITY;
     if (longestMs === keptMs) return;
-    this.#store.retainTombstones(longestMs, wallMs);
+    store.retainTombstones(longestMs, wallMs);
     // Records that were refused as expired may be accepted now.
-    for (const peer of this.#peers.all()) roundsOf(peer).compareSoon();
+    for (const peer of peers.all()) roundsOf(peer).compareSoon();
   }
 }

@@ -1,24 +1,8 @@
 import type { Now } from "../base/now.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Join } from "./lifecycle/join.ts";
-import type { Restoration } from "./lifecycle/restoration.ts";
-import type { PeerTable } from "./membership/peer-table.ts";
 import { mayAskLate } from "./peer-view.ts";
 import { Retention } from "./retention.ts";
-import type { OlderCopies } from "./store/expiry/older-copies.ts";
-import type { Store } from "./store/store.ts";
-import type { Gaps } from "./stream/gaps.ts";
-import type { OutgoingStream } from "./stream/outgoing-stream.ts";
-
-interface Parts {
-  readonly store: Store;
-  readonly restoration: Restoration;
-  readonly join: Join;
-  readonly peers: PeerTable;
-  readonly gaps: Gaps;
-  readonly stream: OutgoingStream;
-  readonly olderCopies: OlderCopies;
-}
+import type { Parts } from "./wiring.ts";
 
 /** The periodic cleanup, which all nodes run at the same time, once per expiry slot. */
 export class Sweep {
@@ -30,7 +14,7 @@ export class Sweep {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#retention = new Retention(parts.store, parts.peers, parts.olderCopies);
+    this.#retention = new Retention(parts);
   }
 
   get dueMs(): number {
@@ -39,13 +23,13 @@ export class Sweep {
 
   tick(monotonicMs: number, now: Now): void {
     const { wallMs } = now;
-    const { store, restoration, join, peers, gaps, stream } = this.#parts;
+    const { store, restoration, join, peers, gaps, outgoing } = this.#parts;
     const isDue = monotonicMs >= this.#dueMs;
     if (isDue) {
       this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
       this.#retention.check(now);
       gaps.sweep(monotonicMs);
-      stream.sweep(!peers.all().some(mayAskLate), monotonicMs);
+      outgoing.sweep(!peers.all().some(mayAskLate), monotonicMs);
     }
     if (restoration.isOpen || join.doubtsTime(monotonicMs)) {
       this.#state = "waiting";

@@ -1,5 +1,6 @@
 /**
- * Says which parts a node has, and which part uses which. `replica.ts` runs them.
+ * Says which parts a node has, and which part uses which. `replica.ts` runs them, and adds those
+ * that no other part calls: `Dispatch`, `Sweep` and `Announcer`.
  *
  * The parts are made in six groups, in the order of the core's folders. A group gets all earlier
  * parts, and returns them with its own. It reaches a later group only through `Later`. Where two
@@ -13,18 +14,16 @@ import type { BootId, Heartbeat, Phase } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
 import { tagOf } from "../session/stamp.ts";
-import { Announcer } from "./announcer.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
 import { type BackingSeam, noBacking } from "./backing/seam.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
 import { PendingDestroys } from "./commands/pending-destroys.ts";
-import { Sessions } from "./commands/sessions.ts";
+import { Sessions, type SessionsOptions } from "./commands/sessions.ts";
 import { Writer } from "./commands/writer.ts";
 import { DiskBarrier } from "./consistency/disk-barrier.ts";
 import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
-import { Dispatch } from "./dispatch.ts";
 import { Intake } from "./intake.ts";
 import { LocalHealth } from "./latency/local-health.ts";
 import { RetryBudget } from "./latency/retry-budget.ts";
@@ -66,18 +65,16 @@ import { limits as streamLimits } from "./stream/limits.ts";
 import { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { Pacer } from "./stream/pacer.ts";
 import { RateControl } from "./stream/rate-control.ts";
-import { Sweep } from "./sweep.ts";
 import { ClusterTime } from "./time/cluster-time.ts";
 import { Histories } from "./time/histories.ts";
 import { TimeAgreement } from "./time/time-agreement.ts";
 
-export interface ReplicaOptions extends Omit<StoreOptions, "isCache">, MembershipOptions {
+export interface ReplicaOptions
+  extends Omit<StoreOptions, "isCache">,
+    MembershipOptions,
+    SessionsOptions {
   readonly boot: BootId;
   readonly name: string;
-  readonly idleMsDefault: number;
-  readonly absoluteMsDefault: number;
-  /** The size limit of one session, if the operator has lowered it. */
-  readonly sessionBytesMax?: number;
   /** The longest time that a stopping node waits for a successor. */
   readonly handoverMs?: number;
   /** The highest rate of deltas and repairs, with each copy counted. */
@@ -212,19 +209,17 @@ function wireStream(context: Context, earlier: ReturnType<typeof wireBasics>) {
     group,
     counters,
   );
-  const renewals = new Renewals(
-    {
-      tag,
-      store,
-      stream: outgoing,
-      defersRenewals: () =>
-        options.deferRenewals !== false &&
-        later().join.phase === "ready" &&
-        !later().departure.handover.hasBegun,
-      renewed: (record, delta) => later().backing.wrote(record, delta),
-    },
+  const renewals = new Renewals({
+    tag,
+    store,
     counters,
-  );
+    stream: outgoing,
+    defersRenewals: () =>
+      options.deferRenewals !== false &&
+      later().join.phase === "ready" &&
+      !later().departure.handover.hasBegun,
+    renewed: (record, delta) => later().backing.wrote(record, delta),
+  });
   const replication = new ReplicationProgress({
     tag,
     store,
@@ -249,9 +244,7 @@ function wireCommands({ options, node, later }: Context, earlier: ReturnType<typ
   });
   const { mayBeBehind } = partitions;
   const olderCopies = new OlderCopies(store, mayBeBehind);
-  const pendingDestroys = new PendingDestroys(tag, partitions, counters, (id) =>
-    store.records.hashOf(id),
-  );
+  const pendingDestroys = new PendingDestroys({ tag, partitions, counters, store });
   const writer: Writer = new Writer(
     tag,
     { store, olderCopies, clock, pendingDestroys },
@@ -266,10 +259,7 @@ function wireCommands({ options, node, later }: Context, earlier: ReturnType<typ
     },
   );
   const shared = { store, writer, time, renewals, replication, mayBeBehind };
-  const sessions = new Sessions(
-    { ...options, sessionBytesMax: options.sessionBytesMax ?? protocolLimits.sessionBytesMax },
-    { ...shared, counters, olderCopies, pendingDestroys },
-  );
+  const sessions = new Sessions(options, { ...shared, counters, olderCopies, pendingDestroys });
   const keyCommands = new KeyCommands({ ...shared, sessions }, options.absoluteMsDefault);
   const barrier: WriteBarrier = new WriteBarrier({
     ...common,
@@ -334,8 +324,8 @@ function wireLifecycle(context: Context, earlier: ReturnType<typeof wireCommands
   const lost = (peer: Peer): void => antiEntropy.suspect(peer, now().monotonicMs);
   const gaps = new Gaps({ ...common, queuedMs, onLost: lost });
   const baseMisses = new BaseMisses({ store, puller, counters, onLost: lost });
-  const refill = new Refill(store, puller, counters);
-  const stubChecks = new StubChecks({ store, puller }, counters);
+  const refill = new Refill({ store, puller, counters });
+  const stubChecks = new StubChecks({ store, puller, counters });
   const storedDestroys = new StoredDestroys({ store, sessions, stubChecks, join });
   const soleWrites = new SoleWrites({
     ...common,
@@ -435,7 +425,7 @@ function wireReads(context: Context, earlier: ReturnType<typeof wireLifecycle>) 
     store,
     codec,
     join,
-    successors,
+    fetcher,
     questions: messages.questions,
     receipts,
     freshness,
@@ -445,10 +435,10 @@ function wireReads(context: Context, earlier: ReturnType<typeof wireLifecycle>) 
   return { ...earlier, receipts, freshness, fetcher, cache, backing, reads, ownerSearch };
 }
 
-/** `leases/`, and the files at the top of the core, which pass frames and changes to many parts. */
-function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof wireReads>) {
+/** `leases/`, and the two parts through which records pass to and from peers. */
+function wireTop({ codec, node }: Context, earlier: ReturnType<typeof wireReads>) {
   const { common, nodesMin, counters, clock, peers, discovery, evidence, store } = earlier;
-  const { slowPeers, outgoing, olderCopies, writer, sessions, barrier } = earlier;
+  const { slowPeers, olderCopies, writer, sessions, barrier } = earlier;
   const { restoration, puller, antiEntropy, stubChecks, join, soleWrites } = earlier;
   const { receipts, freshness, fetcher, backing } = earlier;
   const { now } = node;
@@ -464,7 +454,7 @@ function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof w
     loader: backing,
     writeBack: (id) => writer.resend(id, now()),
   });
-  // The donor is of `reconcile/`, but it asks `reads/`, and only `dispatch` uses it.
+  // The donor is of `reconcile/`, but it asks `reads/`, and only `Dispatch` uses it.
   const donor = new Donor({
     ...common,
     isSlow: () => slowPeers.reports.isAgreed("slow", common.boot),
@@ -475,7 +465,11 @@ function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof w
       [...peers.up()].filter((peer) => peer.phase !== "joining").length >= nodesMin,
     isCatchingUp: (asker, nowMs) => freshness.isCatchingUp(asker, nowMs),
   });
-  const intake = new Intake(codec, store, clock, counters, {
+  const intake = new Intake({
+    codec,
+    store,
+    clock,
+    counters,
     olderCopies,
     isJoining: () => join.phase === "joining",
     written: (id) => {
@@ -488,10 +482,7 @@ function wireTop({ options, codec, node }: Context, earlier: ReturnType<typeof w
       if (sessions.pendingDestroys.has(idHash)) stubChecks.add(idHash);
     },
     wholeArrived: (idHash) => stubChecks.checked(idHash),
-    backing: () => backing,
+    backing,
   });
-  const sweep = new Sweep({ ...earlier, stream: outgoing });
-  const announcer = new Announcer(earlier, codec, options.hashKey);
-  const dispatch = new Dispatch({ ...earlier, stream: outgoing, leases, donor, intake });
-  return { ...earlier, leases, donor, intake, sweep, announcer, dispatch };
+  return { ...earlier, leases, donor, intake };
 }

@@ -11,7 +11,7 @@ import { backingChannel, type Messages } from "../messages/messages.ts";
 import { sharesTime } from "../peer-view.ts";
 import { compareHashes } from "../store/digest/stubs.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
-import { Audit } from "./audit.ts";
+import { Audit, type AuditReason } from "./audit.ts";
 import type { BackingReply, BackingStore } from "./backing-store.ts";
 import { Backlog } from "./backlog.ts";
 import { Cache, type CacheParts } from "./cache.ts";
@@ -472,7 +472,7 @@ export class Backing implements BackingSeam, BacklogOwner {
     this.#validity.written(record, delta, now);
   }
 
-  #unsaved(record: StoredRecord, reason: Parameters<Audit["begin"]>[0]): void {
+  #unsaved(record: StoredRecord, reason: AuditReason): void {
     this.audit.endExemption(record.row);
     this.audit.begin(reason);
     if (record.place === "none") this.leaving(record);

@@ -24,7 +24,8 @@ export interface CacheParts {
   readonly counters: Counters;
 }
 
-interface Parts extends CacheParts {
+/** What the parts of `Backing` share. */
+export interface SharedParts extends CacheParts {
   readonly backlog: Backlog;
   readonly validity: Validity;
   readonly audit: Audit;
@@ -36,10 +37,10 @@ interface Parts extends CacheParts {
  * get copies.
  */
 export class Cache {
-  readonly #parts: Parts;
+  readonly #parts: SharedParts;
   readonly #copies: DeltaPacker;
 
-  constructor(parts: Parts) {
+  constructor(parts: SharedParts) {
     this.#parts = parts;
     this.#copies = parts.codec.packer();
   }

@@ -1,10 +1,8 @@
 import type { Now } from "../../base/now.ts";
-import type { Uses } from "../membership/uses.ts";
-import type { Store } from "../store/store.ts";
-import type { Cache } from "./cache.ts";
+import type { Cache, SharedParts } from "./cache.ts";
 import { limits } from "./limits.ts";
 import { type Answer, hasFailed, type Requests } from "./requests.ts";
-import type { Mark, Validity } from "./validity.ts";
+import type { Mark } from "./validity.ts";
 
 interface Read {
   readonly id: string;
@@ -14,11 +12,9 @@ interface Read {
   beganMs?: number;
 }
 
-interface Parts extends Uses<"counters"> {
-  readonly store: Store;
+interface Parts extends SharedParts {
   readonly requests: Requests;
   readonly cache: Cache;
-  readonly validity: Validity;
 }
 
 /**

@@ -50,18 +50,16 @@ export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
   isReachable = false;
   readonly #backingStore: BackingStore;
-  readonly #codec: DeltaCodec;
-  readonly #awaitsTime: () => boolean;
+  readonly #parts: Parts;
   /** The tickets of the pending requests that move a large session. */
   readonly #largeTickets = new Set<number>();
   /** The pending requests by ticket. */
   readonly #open = new Map<number, Pending>();
   #ticket = 0;
 
-  constructor(backingStore: BackingStore, { codec, awaitsTime }: Parts) {
+  constructor(backingStore: BackingStore, parts: Parts) {
     this.#backingStore = backingStore;
-    this.#codec = codec;
-    this.#awaitsTime = awaitsTime;
+    this.#parts = parts;
   }
 
   /** The callback never runs synchronously. */
@@ -88,7 +86,7 @@ export class Requests {
     const open = this.#open.get(reply.ticket);
     if (open === undefined) return;
     this.#close(reply.ticket);
-    const records = reply.block.length === 0 ? [] : this.#codec.decode(reply.block);
+    const records = reply.block.length === 0 ? [] : this.#parts.codec.decode(reply.block);
     const answer = records === undefined ? failure : { ...reply, records };
     if (this.#mustHold(answer))
       this.#open.set(reply.ticket, { ...open, answer, dueMs: now.monotonicMs });
@@ -118,7 +116,7 @@ export class Requests {
   }
 
   #mustHold({ records }: Answer): boolean {
-    return records.length > 0 && this.#awaitsTime();
+    return records.length > 0 && this.#parts.awaitsTime();
   }
 }
 

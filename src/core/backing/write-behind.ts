@@ -1,29 +1,19 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
-import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import type { DeltaPacker } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
-import type { Counters } from "../counters.ts";
-import type { Store } from "../store/store.ts";
 import { packedBytesMax, type StoredRecord } from "../store/stored-record.ts";
-import type { Audit } from "./audit.ts";
-import type { Backlog } from "./backlog.ts";
-import type { Cache } from "./cache.ts";
+import type { Cache, SharedParts } from "./cache.ts";
 import { limits } from "./limits.ts";
 import { type Answer, hasFailed, type Requests } from "./requests.ts";
-import type { Mark, Validity } from "./validity.ts";
+import type { Mark } from "./validity.ts";
 
-export interface WriteBehindParts {
-  readonly store: Store;
-  readonly codec: DeltaCodec;
+interface Parts extends SharedParts {
   readonly stream: { readonly sequence: number };
   readonly requests: Requests;
-  readonly backlog: Backlog;
   readonly cache: Cache;
-  readonly validity: Validity;
-  readonly audit: Audit;
-  readonly counters: Counters;
   fullness(): number;
   /** Whether all peers have reached the same backing store, and so heed `released`. */
   mayRelease(): boolean;
@@ -73,8 +63,7 @@ export class WriteBehind {
   hasFailed = false;
   /** Whether rounds follow each other without a pause. */
   hurries = false;
-  readonly #parts: WriteBehindParts;
-  readonly #counters: Counters["backing"];
+  readonly #parts: Parts;
   readonly #packer: DeltaPacker;
   /** The ids that this node has pinned. The value is true if peers may lack the change. */
   readonly #pinned = new Map<string, boolean>();
@@ -90,9 +79,8 @@ export class WriteBehind {
   #beganMs = Number.NEGATIVE_INFINITY;
   #pauseMs: number = limits.backingRoundMs;
 
-  constructor(parts: WriteBehindParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#counters = parts.counters.backing;
     this.#packer = parts.codec.packer();
   }
 
@@ -246,23 +234,23 @@ export class WriteBehind {
   }
 
   #answered(round: Round, { ids, isLarge }: Batch, answer: Answer, mark: Mark, now: Now): void {
-    const { store, cache } = this.#parts;
+    const { store, cache, counters } = this.#parts;
     const more = new Map(answer.records.map((record) => [record.id, record]));
     const written = new Set(answer.written);
-    this.#counters.writes += written.size;
+    counters.backing.writes += written.size;
     // If a whole batch fails, the rest is not sent. It is retried before this batch next time.
     if (ids.every((id) => hasFailed(answer, id))) {
       for (const id of round.ids.splice(round.sent)) this.#retries.add(id);
     }
     for (const id of ids) {
       if (hasFailed(answer, id)) {
-        this.#counters.writesFailed += 1;
+        counters.backing.writesFailed += 1;
         this.#retry(round, id);
         // A small record is costly too if it replaces a large one, which each try reads.
         if (isLarge || answer.large?.includes(id)) this.#backOff(id, now.monotonicMs);
         continue;
       }
-      if (!written.has(id)) this.#counters.writesNeedless += 1;
+      if (!written.has(id)) counters.backing.writesNeedless += 1;
       const isValid = store.has(id) && cache.take(id, more.get(id), mark, now);
       if (isValid && written.has(id) && this.#pinned.get(id)) cache.share(id);
     }

@@ -8,9 +8,17 @@ import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Partitions } from "../reconcile/partitions.ts";
 import { mayChangeOwner } from "../store/change.ts";
+import type { Store } from "../store/store.ts";
 import type { Cause } from "./causes.ts";
 import type { Ending } from "./commands.ts";
 import { limits } from "./limits.ts";
+
+interface Parts {
+  readonly tag: number;
+  readonly store: Store;
+  readonly partitions: Pick<Partitions, "wasPartitioned">;
+  readonly counters: Counters;
+}
 
 /** A stored record, or a whole delta that did not fit into the store. */
 export interface Arrived {
@@ -105,31 +113,20 @@ interface OwnerDestroy {
 export class PendingDestroys {
   /** Grows with each new destroy of a session, so that the disk can tell whether there are new ones. */
   version = 0;
-  readonly #tag: number;
-  readonly #partitions: Pick<Partitions, "wasPartitioned">;
-  readonly #counters: Counters;
-  readonly #hashOf: (id: string) => Hash64;
+  readonly #parts: Parts;
   /** The keys are hashed ids, since a stub has nothing else. */
   readonly #ofSessions = lru<string, IdDestroy>(limits.pendingDestroysMax);
   /** Apps delete missing cache keys all the time, which must not displace logouts. */
   readonly #ofOtherKeys = lru<string, IdDestroy>(limits.pendingDestroysMax);
   readonly #ofOwners = lru<Value, OwnerDestroy>(limits.pendingDestroysMax);
 
-  constructor(
-    tag: number,
-    partitions: Pick<Partitions, "wasPartitioned">,
-    counters: Counters,
-    hashOf: (id: string) => Hash64,
-  ) {
-    this.#hashOf = hashOf;
-    this.#partitions = partitions;
-    this.#tag = tag;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Remembers a destroy of an id. It replaces an earlier destroy of that id, and is "waiting". */
   endSession(id: string, { isConfirmed, isMinor }: Ending, now: Now, cause: Cause): void {
-    const key = hashText(this.#hashOf(id));
+    const key = hashText(this.#parts.store.records.hashOf(id));
     // An id that is listed as a session stays in that list, since `#find` looks there first.
     const isOfSession = !isMinor || this.#ofSessions.has(key);
     if (isOfSession) this.version += 1;
@@ -152,7 +149,7 @@ export class PendingDestroys {
   /** Cancels the pending destroy of an id, as when a local client has created the session again. */
   cancel(id: string): void {
     if (this.isEmpty) return;
-    const key = hashText(this.#hashOf(id));
+    const key = hashText(this.#parts.store.records.hashOf(id));
     this.#ofSessions.delete(key);
     this.#ofOtherKeys.delete(key);
   }
@@ -211,9 +208,7 @@ export class PendingDestroys {
     // A delta without a life changes a session whose life was judged when it arrived.
     if (delta.life !== undefined && this.#endsById(session.id, life, now, retentionMs))
       return this.#ofId(session.id)?.cause;
-    if (!this.#endsByOwner(session, life, delta, now)) return undefined;
-    const owner = session.attributes.find(({ name }) => name === ownerName);
-    return this.#ofOwners.peek(owner?.value ?? "")?.cause;
+    return this.#ownerDestroyOf(session, life, delta, now)?.cause;
   }
 
   #endsById(id: string, life: Life, now: Now, retentionMs: number): boolean {
@@ -233,26 +228,27 @@ export class PendingDestroys {
     return false;
   }
 
-  #endsByOwner(session: Arrived, life: Life, delta: SessionDelta, now: Now): boolean {
+  /** Returns the destroy of its owner that ends the session, if any. */
+  #ownerDestroyOf(session: Arrived, life: Life, delta: SessionDelta, now: Now) {
     // Most of the time no owner has a pending destroy, and the search for the owner is skipped.
-    if (this.#ofOwners.size === 0) return false;
+    if (this.#ofOwners.size === 0) return undefined;
     // The session's owner was judged when it arrived.
-    if (!mayChangeOwner(delta)) return false;
+    if (!mayChangeOwner(delta)) return undefined;
     // Only now, since a stored record copies all its attributes for this.
     const { id, attributes } = session;
     const owner = attributes.find(({ name }) => name === ownerName);
-    if (owner === undefined) return false;
+    if (owner === undefined) return undefined;
     const destroy = this.#ofOwners.peek(owner.value ?? "");
-    if (destroy === undefined) return false;
+    if (destroy === undefined) return undefined;
     // The user has asked to stay logged in with this session.
-    if (destroy.except === id) return false;
+    if (destroy.except === id) return undefined;
     // This node has ended its own sessions already, and knows which ones were started since.
-    if (owner.stamp.tag === this.#tag) return false;
+    if (owner.stamp.tag === this.#parts.tag) return undefined;
     // The user has logged in since the destroy.
-    if (!this.#predates(owner.stamp, destroy, now)) return false;
+    if (!this.#predates(owner.stamp, destroy, now)) return undefined;
     // A whole save restamps the owner, so the owner's stamp alone could end a valid login that was
     // made since. The session's start must predate the destroy too.
-    return this.#predates(life.stamp, destroy, now);
+    return this.#predates(life.stamp, destroy, now) ? destroy : undefined;
   }
 
   /** Whether a write was made before its writer could know of the destroy. */
@@ -260,9 +256,9 @@ export class PendingDestroys {
     const laterMs = stampWallMs(time) - wallThen(monotonicMs, now);
     if (laterMs <= 0) return true;
     // This node knew of its own destroy at once.
-    if (tag === this.#tag) return false;
+    if (tag === this.#parts.tag) return false;
     // A stamp tells only the millisecond of the write, and the partition has to cover all of that.
-    return this.#partitions.wasPartitioned(tag, monotonicMs, monotonicMs + laterMs + 1);
+    return this.#parts.partitions.wasPartitioned(tag, monotonicMs, monotonicMs + laterMs + 1);
   }
 
   /**
@@ -294,7 +290,7 @@ export class PendingDestroys {
   }
 
   #ofId(id: string): IdDestroy | undefined {
-    return this.isEmpty ? undefined : this.#find(this.#hashOf(id));
+    return this.isEmpty ? undefined : this.#find(this.#parts.store.records.hashOf(id));
   }
 
   #find(idHash: Hash64): IdDestroy | undefined {
@@ -304,7 +300,7 @@ export class PendingDestroys {
 
   #remember<T extends {}>(destroys: Lru<string, T>, key: string, destroy: T): void {
     if (destroys.size >= limits.pendingDestroysMax && !destroys.has(key))
-      this.#counters.store.earlyEndsDropped += 1;
+      this.#parts.counters.store.earlyEndsDropped += 1;
     destroys.set(key, destroy);
   }
 }

@@ -67,8 +67,8 @@ import type { Writer } from "./writer.ts";
 export interface SessionsOptions {
   readonly idleMsDefault: number;
   readonly absoluteMsDefault: number;
-  /** The configured size limit of one session. A small store has a lower one. */
-  readonly sessionBytesMax: number;
+  /** The size limit of one session, if the operator has lowered it. A small store has a lower one. */
+  readonly sessionBytesMax?: number;
 }
 
 interface Parts extends RenewalParts {
@@ -417,7 +417,8 @@ export class Sessions {
   /** The present size limit of one session. */
   get sessionBytesMax(): number {
     const { memory, isCache } = this.#store;
-    return Math.min(this.#options.sessionBytesMax, sessionBytesMaxOf(memory.bytesMax, isCache));
+    const { sessionBytesMax = protocolLimits.sessionBytesMax } = this.#options;
+    return Math.min(sessionBytesMax, sessionBytesMaxOf(memory.bytesMax, isCache));
   }
 
   /**

@@ -9,9 +9,8 @@ export function idsOfScopes(scopes: readonly LeaseScope[]): string[] {
 
 /**
  * Returns the slots that a lease must lock. A lease on an item locks the item's slot exclusively
- * and its record's slot shared, like an intention lock. A shared slot is listed twice, so a
- * coordinator without support for sharing treats it as exclusive. If there are too many slots, the
- * lease covers whole records, or everything.
+ * and its record's slot shared, like an intention lock. A shared slot is listed twice. If there are
+ * too many slots, the lease covers whole records, or everything.
  */
 export function slotsOf(
   scopes: readonly LeaseScope[],

@@ -85,9 +85,8 @@ export class Leases {
   }
 
   get dueMs(): number {
-    const { untilMs } = this.#view;
     return Math.min(
-      untilMs,
+      this.#view.untilMs,
       this.#holder.dueMs,
       this.#coordinator.dueMs,
       this.#cautiousReads.dueMs,

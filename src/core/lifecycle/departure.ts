@@ -1,6 +1,5 @@
 import { type Phase, Tag } from "../../protocol/frames.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Store } from "../store/store.ts";
+import { compareHashes } from "../store/digest/stubs.ts";
 import { Handover, type HandoverParts } from "./handover.ts";
 import { limits } from "./limits.ts";
 
@@ -61,13 +60,13 @@ export class Departure {
   }
 
   tick(nowMs: number): void {
-    const { peers, store, outbox, hasUnsent } = this.#parts;
+    const { outbox, hasUnsent } = this.#parts;
     if (this.#hasLeft) return;
     this.handover.tick(nowMs);
     if (nowMs < this.#begunMs) return;
     const isSending = hasUnsent() && nowMs < this.#begunMs + limits.leaveFlushMsMax;
     if (isSending || !this.handover.isOver) this.#startedMs = nowMs;
-    else if (nowMs >= this.#startedMs + limits.leaveMsMax || this.#haveAll(peers, store)) {
+    else if (nowMs >= this.#startedMs + limits.leaveMsMax || this.#haveAll()) {
       this.#hasLeft = true;
       // LEAVE is sent three times, since nobody repairs it.
       for (let times = 0; times < 3; times++) outbox.multicast([{ tag: Tag.leave }]);
@@ -79,13 +78,13 @@ export class Departure {
     return Math.min(this.#helloDueMs, this.handover.dueMs, endMs);
   }
 
-  #haveAll(peers: PeerTable, { trie: { root } }: Store): boolean {
+  #haveAll(): boolean {
+    const { peers, store } = this.#parts;
     for (const { state, phase, heartbeatMs, digest, isBacked } of peers.all()) {
       if (state !== "up" || phase === "leaving") continue;
       // The peer may be stopping too and rely on this node. Only a recent heartbeat shows that.
       if (heartbeatMs < this.#startedMs + limits.leaveHelloMs) return false;
-      if (isBacked) continue;
-      if (digest.high !== root.high || digest.low !== root.low) return false;
+      if (!isBacked && compareHashes(digest, store.trie.root) !== 0) return false;
     }
     return true;
   }

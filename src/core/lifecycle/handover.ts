@@ -94,7 +94,7 @@ export class Handover {
     const wasOver = this.#isOver;
     const mayGiveUp = awaited.length === 0 && !store.isCache;
     this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);
-    if (!this.#isOver) this.#logWait(awaited, store, nowMs);
+    if (!this.#isOver) this.#logWait(awaited, sessions, nowMs);
     else if (!wasOver) outbox.notify({ event: "sessions_left_behind", sessions });
   }
 
@@ -147,15 +147,11 @@ export class Handover {
     return true;
   }
 
-  #logWait(awaited: readonly Peer[], { backing, isCache }: Store, nowMs: number): void {
+  #logWait(awaited: readonly Peer[], sessions: number, nowMs: number): void {
     if (!this.#isLogDue(nowMs)) return;
     const to = new Set(awaited.map(({ name, address }) => name || address));
-    if (isCache) to.add("the backing store");
-    this.#parts.outbox.notify({
-      event: "handing_over",
-      sessions: backing.unsavedCount(),
-      to: [...to],
-    });
+    if (this.#parts.store.isCache) to.add("the backing store");
+    this.#parts.outbox.notify({ event: "handing_over", sessions, to: [...to] });
   }
 }
 

@@ -5,7 +5,6 @@ import type { Phase } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
 import type { Uses } from "../membership/uses.ts";
 import type { ReadyReason } from "../outbox.ts";
 import { isEnrolled, sharesTime } from "../peer-view.ts";
@@ -190,7 +189,7 @@ export class Join {
   }
 
   tick(nowMs: number, now: Now): void {
-    const { peers, diskCheck } = this.#parts;
+    const { peers, diskCheck, evidence } = this.#parts;
     if (this.shortfall?.isOver(nowMs)) this.shortfall = undefined;
     if (this.#joiners.length > 0) this.#doubtJoiners();
     if (this.#phase !== "joining") return;
@@ -200,7 +199,7 @@ export class Join {
     const donors = fullDonors(peers);
     const partial = donors.length === 0 ? partialDonors(peers) : [];
     for (const donor of donors) this.#donors.getOrInsert(donor, nowMs);
-    const introducedMs = this.#parts.evidence.introducedMs();
+    const introducedMs = evidence.introducedMs();
     if (!this.#mayPull && donors.length + partial.length > 0 && nowMs >= introducedMs) {
       this.#enrolledMs = nowMs;
       // The donors may lack writes that these peers have acknowledged.
@@ -209,7 +208,7 @@ export class Join {
     // Records that are being read from disk need not be pulled.
     const isReading = this.#parts.restoration.isOpen;
     if (isReading) this.#readingMs = nowMs;
-    else if (!this.#compares(peers, nowMs)) this.#pullFrom(donors, partial, nowMs);
+    else if (!this.#compares(nowMs)) this.#pullFrom(donors, partial, nowMs);
     const unreachable = unverifiedDonors(peers, this.startedWallMs, nowMs);
     const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#waitedMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
@@ -218,11 +217,7 @@ export class Join {
       peers.throttledAtMs + limits.throttledMs,
       this.#startedMs + limits.throttledMsMax,
     );
-    const soonestMs = Math.max(
-      this.#aloneMs(),
-      throttledUntilMs,
-      this.#parts.evidence.searchedMs(),
-    );
+    const soonestMs = Math.max(this.#aloneMs(), throttledUntilMs, evidence.searchedMs());
     const hasUntoldDisk = (peer: Peer) =>
       isJoining(peer) && peer.heartbeatMs <= this.#waitedMs && toldBy(peer).storage?.writtenMs;
     const mayHaveSources =
@@ -301,8 +296,8 @@ export class Join {
   }
 
   /** Starts comparing once the disk is read. Gives up if peers have far more, or on timeout. */
-  #compares(peers: PeerTable, nowMs: number): boolean {
-    const { restoration, store } = this.#parts;
+  #compares(nowMs: number): boolean {
+    const { peers, restoration, store } = this.#parts;
     if (restoration.deltas === 0 || this.#isPulling || store.isCache) return false;
     // Such digests would not show the aged tombstones that an old disk lacks.
     const isOld = this.startedWallMs > restoration.untilMs + store.tombstoneRetentionMs;
@@ -375,17 +370,15 @@ export class Join {
 
   /** The next time to check for readiness. Transfers cause their own ticks; see `Puller.dueMs`. */
   #nextVerdictMs(sources: readonly Peer[], waitsMs: readonly number[], nowMs: number): number {
-    let dueMs = Number.POSITIVE_INFINITY;
-    const consider = (atMs: number) => {
-      if (atMs > nowMs) dueMs = Math.min(dueMs, atMs);
-    };
-    consider(this.#aloneMs());
-    consider(this.#notBeforeMs);
-    for (const atMs of waitsMs) consider(atMs);
-    consider(this.#advancedMs + limits.joinStalledMs);
-    consider(this.#readingMs + limits.joinStalledMs);
-    for (const peer of sources) consider(failuresOf(peer).pauseUntilMs);
-    return dueMs;
+    const timesMs = [
+      ...waitsMs,
+      this.#aloneMs(),
+      this.#notBeforeMs,
+      this.#advancedMs + limits.joinStalledMs,
+      this.#readingMs + limits.joinStalledMs,
+      ...sources.map((peer) => failuresOf(peer).pauseUntilMs),
+    ];
+    return Math.min(...timesMs.filter((atMs) => atMs > nowMs));
   }
 
   /** This node is in sync with a sole donor. With several donors, each may lack something. */

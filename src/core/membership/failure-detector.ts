@@ -212,7 +212,7 @@ export class FailureDetector {
 }
 
 function verdictMs({ lastHeardMs, suspicion }: Peer, patienceMs: number): number {
-  const vouchedMs = suspicion.vouchedMs > lastHeardMs ? suspicion.vouchedMs : lastHeardMs;
+  const vouchedMs = Math.max(suspicion.vouchedMs, lastHeardMs);
   return Math.max(lastHeardMs + patienceMs, vouchedMs + limits.vouchForMs);
 }
 

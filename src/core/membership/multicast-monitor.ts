@@ -58,7 +58,9 @@ export class MulticastMonitor {
     reachability.multicastSinceMs = gap ? nowMs : Math.min(reachability.multicastSinceMs, nowMs);
     reachability.silentSinceMs = nowMs;
     const steady = nowMs >= reachability.multicastSinceMs + limits.copiesEndAfterMs;
-    if (reachability.fault !== undefined && steady) this.#recovered(peer);
+    if (reachability.fault === undefined || !steady) return;
+    reachability.fault = undefined;
+    this.#ask(peer, 0);
   }
 
   tick(peers: PeerTable, nowMs: number): void {
@@ -80,11 +82,6 @@ export class MulticastMonitor {
     reachability.askDueMs = nowMs + limits.copiesEveryMs;
     this.#ask(peer, limits.copiesLeaseMs);
     if (reachability.fault !== "not_this_peer") this.#rejoin(nowMs);
-  }
-
-  #recovered(peer: Peer): void {
-    peer.reachability.fault = undefined;
-    this.#ask(peer, 0);
   }
 
   #ask(peer: Peer, leaseMs: number): void {

@@ -1,8 +1,9 @@
 import { backOffMs } from "../../base/back-off.ts";
+import { lru } from "../../base/lru.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { type Stamp, tagOf } from "../../session/stamp.ts";
+import type { Stamp } from "../../session/stamp.ts";
 import { inquiryOf } from "../latency/inquiry.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import type { LocalHealth } from "../latency/local-health.ts";
@@ -18,7 +19,6 @@ import { type PullParts, RecordPull } from "../reconcile/record-pull.ts";
 import { syncEventsOf } from "../stream/peer-stream.ts";
 import { Census } from "./census.ts";
 import { limits } from "./limits.ts";
-import { NegativeCache } from "./negative-cache.ts";
 import type { Receipts } from "./receipts.ts";
 import { showsWrite } from "./shows-write.ts";
 
@@ -77,7 +77,11 @@ export class Fetcher {
     limits.fetchAsksPerSecondMax / 1_000,
     limits.fetchAsksPerSecondMax,
   );
-  readonly #negativeCache = new NegativeCache();
+  /**
+   * The ids that a complete node has just reported as not existing, and when each is forgotten. If
+   * such a session is created later, it arrives by the stream, as on any complete node.
+   */
+  readonly #negativeCache = lru<string, number>(limits.absencesMax);
   /** The large sessions that wait for a transfer from each peer, or are in it. */
   readonly #pulls = new Map<Peer, { readonly pull: RecordPull; readonly wanted: Set<Fetch> }>();
   #wasJoining = true;
@@ -158,16 +162,17 @@ export class Fetcher {
     if (!this.#covers(peer, fetch) || this.#parts.store.needsFetch(fetch.id)) return;
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
-    } else if (
-      this.#isJoining() &&
-      peer.phase === "ready" &&
-      this.#parts.successors.coversDisk(peer) &&
-      isFullDonor(fullDonors(this.#parts.peers), peer)
-    ) {
-      this.#negativeCache.note(fetch.id, nowMs);
+    } else if (this.#isJoining() && this.isSource(peer)) {
+      this.#negativeCache.set(fetch.id, nowMs + limits.absenceMs);
       this.#end(fetch, true);
     }
   }
+
+  /** Whether a joining node may rely on this peer's answer. */
+  readonly isSource = (peer: Peer): boolean =>
+    isReady(peer) &&
+    this.#parts.successors.coversDisk(peer) &&
+    isFullDonor(fullDonors(this.#parts.peers), peer);
 
   /** Notes that the peer has answered "found" or "absent". Returns whether no disk can add anything. */
   #covers(peer: Peer, fetch: Fetch): boolean {
@@ -259,8 +264,9 @@ export class Fetcher {
     const isJoining = this.#isJoining();
     if (this.#wasJoining && !isJoining) this.#noteFuller(nowMs);
     this.#wasJoining = isJoining;
-    if (!isJoining && !anyMayKnowMore(this.#parts.peers)) this.#negativeCache.clear();
-    else this.#negativeCache.tick(nowMs);
+    if (this.absent > 0 && !isJoining && !anyMayKnowMore(this.#parts.peers))
+      this.#negativeCache.clear();
+    while (nowMs >= this.#forgetMs) this.#negativeCache.pop();
     if (this.#pulls.size > 0) this.#waitForLargeSessions();
     const patienceMs = isJoining && this.#byKey.size > 0 ? this.#patienceMs(nowMs) : 0;
     for (const fetch of this.#byKey.values()) {
@@ -339,8 +345,14 @@ export class Fetcher {
     }
   }
 
+  /** When the oldest entry of the negative cache is forgotten. */
+  get #forgetMs(): number {
+    const [forgetMs] = this.absent > 0 ? this.#negativeCache.rvalues() : [];
+    return forgetMs ?? Number.POSITIVE_INFINITY;
+  }
+
   get dueMs(): number {
-    let { dueMs } = this.#negativeCache;
+    let dueMs = this.#forgetMs;
     for (const fetch of this.#byKey.values()) dueMs = Math.min(dueMs, fetch.askDueMs);
     return dueMs;
   }
@@ -405,23 +417,21 @@ export class Fetcher {
    * others cannot know this. Only its writer, which may not be up, knows what became of a write.
    */
   #isGone(fetch: Fetch): boolean {
-    const { store } = this.#parts;
+    const { store, peers } = this.#parts;
     if (!store.needsFetch(fetch.id)) return false;
-    const all = [...this.#parts.peers.all()];
-    const up = all.filter(({ state }) => state === "up");
+    const up = [...peers.up()];
     const { write, without } = fetch;
     if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
     if (up.length > 0) return up.every((peer) => without.has(peer));
-    return !all.some(({ state }) => state === "down");
+    return !peers.all().some(({ state }) => state === "down");
   }
 
   /** Asks at least two random peers per try, since one may be dead or joining. */
   #ask(fetch: Fetch, nowMs: number): void {
     const { nonce, id, write } = fetch;
-    const up = [...this.#parts.peers.all()].filter(({ state }) => state === "up");
-    const asked = new Set<Peer>();
+    const up = [...this.#parts.peers.up()];
     // The writer is always asked, since its state includes the write.
-    for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
+    const asked = new Set(up.filter((peer) => write !== undefined && wrote(peer, write)));
     const count = this.#asksAll(fetch) || !this.#isJoining() ? 2 ** fetch.tries : 2;
     let more = 0;
     for (const peer of this.#candidates(up, fullDonors(this.#parts.peers), fetch)) {
@@ -433,7 +443,7 @@ export class Fetcher {
     }
     for (const peer of asked) {
       this.#parts.outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
-      if (!fetch.askedMs.has(peer)) fetch.askedMs.set(peer, nowMs);
+      fetch.askedMs.getOrInsert(peer, nowMs);
       // A retry also checks whether the peer is reachable.
       if (fetch.tries > 1) this.#parts.receipts.question(peer, nowMs);
     }
@@ -501,7 +511,7 @@ function hasAll(peer: Peer): boolean {
 }
 
 function wrote(peer: Peer, write: Stamp): boolean {
-  return tagOf(peer.boot) === write.tag;
+  return peer.tag === write.tag;
 }
 
 /** Whether a peer that is up, and worth waiting for, may hold sessions that this node lacks. */

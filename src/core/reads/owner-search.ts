@@ -4,14 +4,13 @@ import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Value } from "../../session/record.ts";
 import type { Join } from "../lifecycle/join.ts";
-import type { Successors } from "../lifecycle/successors.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { type Questions, Topic } from "../messages/questions.ts";
 import { holdsMore } from "../peer-view.ts";
-import { fullDonors, isFullDonor } from "../reconcile/donor-selection.ts";
 import { compareBytes } from "../store/packed/packed-id.ts";
 import type { Store } from "../store/store.ts";
+import type { Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import {
@@ -77,7 +76,7 @@ interface Parts extends Uses<"peers" | "phase" | "counters"> {
   readonly store: Store;
   readonly codec: Pick<DeltaCodec, "utf8">;
   readonly join: Pick<Join, "phase">;
-  readonly successors: Pick<Successors, "coversDisk">;
+  readonly fetcher: Pick<Fetcher, "isSource">;
   readonly questions: Questions;
   readonly receipts: Pick<Receipts, "question" | "reaches">;
   readonly freshness: Pick<Freshness, "sources" | "isCatchingUp">;
@@ -179,7 +178,7 @@ export class OwnerSearch {
   }
 
   #step(search: Search, nowMs: number): void {
-    const { peers, store, freshness } = this.#parts;
+    const { peers, store, freshness, fetcher } = this.#parts;
     const { owner } = search;
     if (!this.#isJoining) {
       if (owner === undefined || store.isCache) this.#end(search, "some");
@@ -188,16 +187,10 @@ export class OwnerSearch {
       // The timeout of a read, too, begins only when this node has met the members.
       search.giveUpMs = nowMs + protocolLimits.fetchMsMax;
       search.dueMs = nowMs + limits.fetchRetryMs;
-    } else if (owner !== undefined && !store.isCache && peers.up().some(this.#isSource)) {
+    } else if (owner !== undefined && !store.isCache && peers.up().some(fetcher.isSource)) {
       this.#ask(search, owner, nowMs);
     } else this.#retry(search, nowMs);
   }
-
-  /** Whether a joining node may rely on this peer's answer, as in a fetch. */
-  readonly #isSource = (peer: Peer): boolean =>
-    peer.phase === "ready" &&
-    this.#parts.successors.coversDisk(peer) &&
-    isFullDonor(fullDonors(this.#parts.peers), peer);
 
   #retry(search: Search, nowMs: number): void {
     const pauseMs = backOffMs(limits.fetchRetryMs, search.tries++, limits.fetchRetryMsMax);
@@ -232,7 +225,7 @@ export class OwnerSearch {
       const page = decodeOwnerPage(answers[at] ?? new Uint8Array(0), isWanted);
       if (page === undefined) continue;
       pages.push(page);
-      if (page.isCurrent && this.#isSource(peer)) trusted.push(page);
+      if (page.isCurrent && this.#parts.fetcher.isSource(peer)) trusted.push(page);
     }
     if (this.#isJoining && trusted.length === 0) {
       this.#retry(search, this.#parts.nowMs());
@@ -327,10 +320,6 @@ export class OwnerSearch {
   }
 
   #idsOf(owner: Value, after: string): string[] {
-    const ids: string[] = [];
-    for (const id of this.#parts.store.live.ids("", after, owner)) {
-      if (ids.push(id) >= limits.ownerPageIds) break;
-    }
-    return ids;
+    return this.#parts.store.live.ids("", after, owner).take(limits.ownerPageIds).toArray();
   }
 }

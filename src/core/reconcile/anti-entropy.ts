@@ -12,6 +12,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { Uses } from "../membership/uses.ts";
 import { holdsMore, mayKnowMore } from "../peer-view.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
+import { compareHashes } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
 import { limits as streamLimits } from "../stream/limits.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
@@ -101,7 +102,6 @@ export class AntiEntropy {
     if (this.#isEqual(peer)) return;
     rounds.markOutOfSync();
     rounds.mismatchSinceMs = Math.min(rounds.mismatchSinceMs, nowMs - streamLimits.mismatchMs);
-    rounds.compareSoon();
   }
 
   /**
@@ -370,8 +370,7 @@ export class AntiEntropy {
   #isEqual({ digest, phase, count }: Peer): boolean {
     // A peer that has yet to read its disk has the digest of an empty store, and counts one record.
     if (phase === "joining" && count > 0 && digest.high === 0 && digest.low === 0) return false;
-    const { root } = this.#parts.store.trie;
-    return root.high === digest.high && root.low === digest.low;
+    return compareHashes(digest, this.#parts.store.trie.root) === 0;
   }
 
   #dueMsOf(peer: Peer): number {

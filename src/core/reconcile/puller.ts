@@ -48,7 +48,7 @@ export class Puller {
    */
   pull(peer: Peer, ranges: readonly TrieRange[], nowMs: number): void {
     if (ranges.length === 0) return;
-    const waiting = this.#waiting.get(peer) ?? new Map<number, TrieRange>();
+    const waiting = this.#waiting.getOrInsertComputed(peer, () => new Map());
     for (const range of ranges) {
       const key = keyOf(range);
       if (waiting.has(key)) continue;
@@ -56,7 +56,6 @@ export class Puller {
       // A range that is dropped here is found again by the next round.
       else this.#parts.counters.reconcile.rangesDropped += 1;
     }
-    this.#waiting.set(peer, waiting);
     this.#startWaiting(nowMs);
   }
 
@@ -197,13 +196,8 @@ export class Puller {
       );
       if (others.length >= limits.transferIncomingMax) return;
       if (others.some((transfer) => transfer.peer === peer)) continue;
-      const asked: TrieRange[] = [];
-      const askedMax = rangesOf(peer.path.datagramBytes);
-      for (const [key, range] of ranges) {
-        if (asked.length === askedMax) break;
-        asked.push(range);
-        ranges.delete(key);
-      }
+      const asked = ranges.values().take(rangesOf(peer.path.datagramBytes)).toArray();
+      for (const range of asked) ranges.delete(keyOf(range));
       if (ranges.size === 0) this.#waiting.delete(peer);
       this.#begin(peer, asked, nowMs);
     }

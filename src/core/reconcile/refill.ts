@@ -1,12 +1,13 @@
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
-import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
+import type { Uses } from "../membership/uses.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
-import { isUnknown } from "../store/digest/stubs.ts";
-import type { Store } from "../store/store.ts";
+import { compareHashes, isUnknown } from "../store/digest/stubs.ts";
 import { limits } from "./limits.ts";
-import type { Puller } from "./puller.ts";
+import type { PullParts } from "./record-pull.ts";
+
+type Parts = PullParts & Uses<"counters">;
 
 /** One pass over all stubs, with one peer. */
 interface Pass {
@@ -30,26 +31,23 @@ interface Pass {
  * a record that no node has any more is requested at most once a minute.
  */
 export class Refill {
-  readonly #store: Store;
-  readonly #puller: Puller;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   readonly #passes = new WeakMap<Peer, Pass>();
 
-  constructor(store: Store, puller: Puller, counters: Counters) {
-    this.#store = store;
-    this.#puller = puller;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Pulls the next leaves from the peer. Called on each of its heartbeats. */
   from(peer: Peer, nowMs: number): void {
-    if (this.#store.stubs.size === 0 || !this.#store.canRefill || this.#puller.active) return;
+    const { store, puller, counters } = this.#parts;
+    if (store.stubs.size === 0 || !store.canRefill || puller.active) return;
     if (peer.state !== "up" || peer.phase !== "ready" || peer.count === 0) return;
     const pass = this.#passWith(peer, nowMs);
     const ranges = this.#next(pass);
     if (ranges.length === 0) return;
-    this.#counters.reconcile.refills += 1;
-    this.#puller.pull(peer, ranges, nowMs);
+    counters.reconcile.refills += 1;
+    puller.pull(peer, ranges, nowMs);
   }
 
   /** Forces another pass, after a transfer failed or skipped records. */
@@ -59,7 +57,7 @@ export class Refill {
   }
 
   #passWith(peer: Peer, nowMs: number): Pass {
-    const { stubs, trie } = this.#store;
+    const { stubs, trie } = this.#parts.store;
     const { inserted } = stubs;
     const now = { root: trie.root, peerStubs: peer.stubs, peerCount: peer.count, inserted };
     const pass = this.#passes.get(peer);
@@ -67,8 +65,7 @@ export class Refill {
       // If the peer merely has fewer stubs, their sessions may have ended.
       const hasTakenIn = peer.stubs < pass.peerStubs && peer.count > pass.peerCount;
       const isNews = pass.inserted !== inserted || hasTakenIn;
-      const { high, low } = now.root;
-      if (!isNews && pass.root.high === high && pass.root.low === low) return pass;
+      if (!isNews && compareHashes(pass.root, now.root) === 0) return pass;
       // If only the digest has changed, the next pass is not urgent.
       const pauseMs = isNews ? limits.roundEveryMs : limits.roundEveryMsMax;
       if (nowMs < pass.startMs + pauseMs) return pass;
@@ -80,7 +77,7 @@ export class Refill {
   }
 
   #next(pass: Pass): TrieRange[] {
-    const { stubs, room } = this.#store;
+    const { stubs, room } = this.#parts.store;
     const leaves = new Set<number>();
     const leftMin = Math.max(0, pass.left - limits.refillRowsMax);
     for (; pass.left > leftMin && leaves.size < limits.refillRangesMax; pass.left--) {

@@ -2,6 +2,7 @@ import { lru } from "../../base/lru.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { isWithin, leavesOf, recordLevel } from "../store/digest/digest-trie.ts";
+import { compareHashes } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
 import { limits } from "./limits.ts";
 
@@ -37,8 +38,7 @@ export class StalledPulls {
     const last = this.#pulls.peek(name);
     const isSame =
       last !== undefined &&
-      last.own.high === own.high &&
-      last.own.low === own.low &&
+      compareHashes(last.own, own) === 0 &&
       nowMs < last.askedMs + limits.stalledPullGapMs;
     if (isSame && nowMs < last.askedMs + limits.roundEveryMs) return;
     const { sinceMs, times } = isSame ? last : { sinceMs: nowMs, times: 0 };

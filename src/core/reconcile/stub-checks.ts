@@ -1,10 +1,12 @@
 import { lru } from "../../base/lru.ts";
 import { type Hash64, hashText } from "../../session/fingerprint.ts";
-import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
+import type { Uses } from "../membership/uses.ts";
 import { recordLevel } from "../store/digest/digest-trie.ts";
 import { limits } from "./limits.ts";
 import type { PullParts } from "./record-pull.ts";
+
+type Parts = PullParts & Uses<"counters">;
 
 /** One pass over the unchecked stubs, with one peer. */
 interface Pass {
@@ -28,21 +30,19 @@ interface Pass {
  * Each peer is asked once for each stub, and again after a minute if the record may have moved.
  */
 export class StubChecks {
-  readonly #parts: PullParts;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   readonly #unchecked = lru<string, { idHash: Hash64; serial: number }>(limits.stubChecksMax);
   readonly #passes = new WeakMap<Peer, Pass>();
   #serial = 0;
 
-  constructor(parts: PullParts, counters: Counters) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#counters = counters;
   }
 
   add(idHash: Hash64): void {
     const key = hashText(idHash);
     if (this.#unchecked.size >= limits.stubChecksMax && !this.#unchecked.has(key))
-      this.#counters.store.earlyEndsDropped += 1;
+      this.#parts.counters.store.earlyEndsDropped += 1;
     this.#serial += 1;
     this.#unchecked.set(key, { idHash, serial: this.#serial });
   }

@@ -29,6 +29,7 @@ interface Parts {
   /** The tag in this node's stamps. */
   readonly tag: number;
   readonly store: Store;
+  readonly counters: Counters;
   readonly stream: OutgoingStream;
   /** Whether deferring is enabled, and the node is ready and not stopping. */
   defersRenewals(): boolean;
@@ -53,15 +54,13 @@ export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
  */
 export class Renewals {
   readonly #parts: Parts;
-  readonly #counters: Counters["stream"];
   #deferred = new Map<string, Deferred>();
   /** How many of the oldest renewals belong to the batch that is being sent. */
   #dueCount = 0;
   #isSuspended = false;
 
-  constructor(parts: Parts, counters: Counters) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#counters = counters.stream;
   }
 
   /** False during a send backlog: the stream coalesces writes, but renewals would pile up. */
@@ -186,7 +185,7 @@ export class Renewals {
       const attributes = access ?? [];
       const delta = { id, life: undefined, floor: undefined, attributes, expiry };
       if (!this.#merge(delta, deferred, wallMs)) continue;
-      this.#counters.renewalsSent += 1;
+      this.#parts.counters.stream.renewalsSent += 1;
       this.#parts.stream.send(delta);
     }
     this.#dueCount = Math.max(0, this.#dueCount - count);
@@ -195,7 +194,7 @@ export class Renewals {
   }
 
   #defer({ id, life }: StoredRecord, expiry: Renewal["expiry"], access: Renewal["access"]): void {
-    this.#counters.renewalsDeferred += 1;
+    this.#parts.counters.stream.renewalsDeferred += 1;
     this.#deferred.set(id, { begun: life.stamp, expiry, access });
   }
 

@@ -89,7 +89,7 @@ export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: a peer that still reads the session is left out",
     file: "core/dispatch.ts",
-    find: "this.#to.stream.largeBlocks.note(frame, monotonicMs);",
+    find: "this.#to.outgoing.largeBlocks.note(frame, monotonicMs);",
     replace: ";",
     why: "it answers from memory before the warning reaches it",
     test: scenarios,

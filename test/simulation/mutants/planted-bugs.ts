@@ -81,8 +81,8 @@ const disks: readonly PlantedBug[] = [
   {
     name: "an old disk beats what peers have",
     file: "core/lifecycle/restoration.ts",
-    find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",
-    replace: `this.#untilMs = Math.max(this.#untilMs, writtenMs);
+    find: "this.untilMs = Math.max(this.untilMs, writtenMs);",
+    replace: `this.untilMs = Math.max(this.untilMs, writtenMs);
         for (const delta of changes) {
             const life = delta.life && { ...delta.life, stamp: { ...delta.life.stamp, time: delta.life.stamp.time + 4_096_000 } };
             this.#parts.store.apply({ ...delta, life }, writtenMs);
@@ -721,7 +721,7 @@ const clusterState: readonly PlantedBug[] = [
   {
     name: "who leaves waits for nobody",
     file: "core/lifecycle/departure.ts",
-    find: "|| this.#haveAll(peers, store)",
+    find: "|| this.#haveAll()",
     replace: "|| true",
     why: "the last writes are lost with the datagrams that carried them",
   },
@@ -791,15 +791,15 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "an absence is remembered for ever",
-    file: "core/reads/negative-cache.ts",
-    find: "nowMs >= this.dueMs",
+    file: "core/reads/fetcher.ts",
+    find: "nowMs >= this.#forgetMs",
     replace: "false",
     why: "a joining node denies a session that was created meanwhile and lost on its way",
     test: "simulation/scenarios/membership/joining-reads",
   },
   {
     name: "absences are not bounded",
-    file: "core/reads/negative-cache.ts",
+    file: "core/reads/fetcher.ts",
     find: "(limits.absencesMax)",
     replace: "(2 ** 40)",
     why: "who reads unknown ids fills the memory of a joining node",
@@ -2201,7 +2201,7 @@ const absences: readonly PlantedBug[] = [
   {
     name: "old copies: an omitted tombstone is not offered",
     file: "core/intake.ts",
-    find: "this.#hooks.offer(peer, ended);",
+    find: "this.#parts.offer(peer, ended);",
     replace: "",
     why: "a returning node keeps a session that has ended",
     test: oldCopies,

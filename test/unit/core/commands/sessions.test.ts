@@ -40,8 +40,8 @@ class Node {
     this.tag = tag;
     this.store = storeWith({ countMax });
     const [{ store }, counters] = [this, new Counters()];
-    const hashOf = (id: string) => store.records.hashOf(id);
-    const pendingDestroys = new PendingDestroys(tag, { wasPartitioned: never }, counters, hashOf);
+    const partitions = { wasPartitioned: never };
+    const pendingDestroys = new PendingDestroys({ tag, store, partitions, counters });
     const shared = { store, olderCopies: new OlderCopies(store, never), pendingDestroys };
     this.writer = new Writer(
       tag,
