@@ -126,7 +126,8 @@ export class Rotations {
    * same login are destroyed.
    *
    * An empty new session shows a logout. Logins save the old session first too, so only `owner` can
-   * tell a logout that does so and then leaves a value, such as a farewell message.
+   * tell a logout that does so and then leaves a value, such as a farewell message. Without `owner`
+   * only the grace period ends, since after a logout it would drop the next login form's CSRF token.
    */
   conclude(
     { id, regenerated }: Baseline,
@@ -135,9 +136,20 @@ export class Rotations {
   ): Promise<void> | undefined {
     if (regenerated === undefined || regenerated.isConcluded) return undefined;
     regenerated.isConcluded = true;
-    const mayBeLogout = (owners.areNamed && regenerated.isAfterSave) || isBlank(values);
+    const isEmpty = isBlank(values);
     // A save reports an `owner` that throws. Here the error page itself may be ending.
-    return mayBeLogout && !owners.isNamedIn(values) ? this.end(regenerated.from, id) : undefined;
+    if (!(regenerated.isAfterSave || isEmpty) || owners.isNamedIn(values)) return undefined;
+    const { from } = regenerated;
+    return owners.areNamed || isEmpty ? this.end(from, id) : this.#endGrace(from);
+  }
+
+  /** Unlike `cancel`, it keeps the links, so that a logout with the old id still ends the heirs. */
+  async #endGrace(id: string): Promise<void> {
+    if (!this.#sessions.canHold(id)) return;
+    await this.#client
+      .patch(recordsOf(this.#sessions.idOf(id))[0], { set: { isGraceOver: true }, ...this.#ack })
+      .catch(ignoreFullOrTaken)
+      .catch(ignoreOutage);
   }
 
   /** Links a stored session to the one it replaces, and passes on its protection from eviction. */
@@ -172,7 +184,8 @@ export class Rotations {
     const from = this.#sessions.idOf(id);
     const note = await this.#client.get(recordsOf(from)[0]);
     const ageMs = limits.replacedIdMs - ((note?.expiresAt ?? 0) - Date.now());
-    if (note === undefined || ageMs >= this.#graceMs) return undefined;
+    if (note === undefined || note.attributes.isGraceOver || ageMs >= this.#graceMs)
+      return undefined;
     const { heirs, isUnderWay } = await this.#walk(from);
     const guestValues = [note.attributes.guestValues].flat();
     return heirs.length > 0 || isUnderWay ? { heirs, guestValues } : undefined;

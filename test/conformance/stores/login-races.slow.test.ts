@@ -214,6 +214,17 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
       }
     });
 
+    test(`${name}: the second click on a logout that leaves a value can begin a session`, async (t) => {
+      const { visit, jar } = await openShop(t, framework, {
+        ...options,
+        site: { routes: savingFirst },
+      });
+      await visit("/put/cart");
+      await visit("/renew/notice", jar.copy());
+      await visit("/put/csrf");
+      assert.deepEqual(await visit("/show"), { csrf: "book" });
+    });
+
     test(`${name}: no session of a double click that saves first outlives the logout`, async (t) => {
       for (const key of ["user", "pending"]) {
         const { visit, jar, other } = await overlap(t, `/renew/${key}/after`, `/renew/${key}`);

@@ -2009,8 +2009,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login's twin survives a logout that leaves a value",
     file: "adapters/login/rotations.ts",
-    find: "(owners.areNamed && regenerated.isAfterSave) || isBlank(values)",
-    replace: "isBlank(values)",
+    find: "owners.areNamed || isEmpty",
+    replace: "isEmpty",
     why: "a farewell message keeps the other session of a double click alive",
     test: model,
   },

@@ -108,6 +108,8 @@ class Id {
   ofGuests: Values | undefined = {};
   /** Set when a login replaces it. `guest` has its values if it never had a user. */
   replaced: { atMs: number; by: Id[]; guest: Values | undefined } | undefined;
+  /** Whether its new id may have been that of a logout. */
+  isGraceOver = false;
   twins: Id[] = [];
   /** The dead id in whose place it began. Only the app on that node knows this. */
   missed: { id: Id; node: number } | undefined;
@@ -128,7 +130,7 @@ function load(id: Id | undefined): Loaded | undefined {
 class Model {
   nowMs = 0;
   readonly #ids: Id[] = [];
-  /** The requests in progress that will count as a logout when they end, with their new ids. */
+  /** The requests in progress that may be a logout, with their new ids. */
   readonly #leaving: [sent: Id, own: Id, node: number][] = [];
   readonly #name: string;
   readonly #keepsValues: boolean;
@@ -220,7 +222,8 @@ class Model {
   finish(): void {
     for (const [sent, own, node] of this.#leaving.splice(0).reverse()) {
       const { values } = own;
-      this.#logOut(sent, node);
+      if (this.#hasOwner) this.#logOut(sent, node);
+      else sent.isGraceOver = true;
       own.values = values;
     }
   }
@@ -250,7 +253,8 @@ class Model {
 
   /** The sessions for whose sake a request with this id sets no cookie. */
   #inGraceOf(id: Id | undefined): Id[] {
-    return id && this.#isWithin(id, limits.loginGraceMsDefault) ? this.#heirs(id) : [];
+    const isInGrace = id && !id.isGraceOver && this.#isWithin(id, limits.loginGraceMsDefault);
+    return isInGrace ? this.#heirs(id) : [];
   }
 
   /** The values of those sessions in which the store sees a user. */
@@ -270,8 +274,7 @@ class Model {
     if (id === undefined || !savesFirst.includes(action)) return this.#replace(id, next);
     const followsSave =
       this.#name === "koa-session" || (this.#name === "express-session" && action !== "switch");
-    if (this.#hasOwner && followsSave && this.#usersOf([next]).length === 0)
-      this.#leaving.push([id, next, node]);
+    if (followsSave && this.#usersOf([next]).length === 0) this.#leaving.push([id, next, node]);
     return isUnrelated ? next : this.#replace(id, next);
   }
 
