@@ -137,19 +137,21 @@ export class Rotations {
     if (regenerated === undefined || regenerated.isConcluded) return undefined;
     regenerated.isConcluded = true;
     const isEmpty = isBlank(values);
+    const mayBeLogout = regenerated.isAfterSave || isEmpty;
     // A save reports an `owner` that throws. Here the error page itself may be ending.
-    if (!(regenerated.isAfterSave || isEmpty) || owners.isNamedIn(values)) return undefined;
-    const { from } = regenerated;
-    return owners.areNamed || isEmpty ? this.end(from, id) : this.#endGrace(from);
+    if (!mayBeLogout || owners.isNamedIn(values)) return undefined;
+    if (owners.areNamed || isEmpty) return this.end(regenerated.from, id);
+    return this.#endGrace(regenerated.from).catch(ignoreOutage);
   }
 
   /** Unlike `cancel`, it keeps the links, so that a logout with the old id still ends the heirs. */
   async #endGrace(id: string): Promise<void> {
-    if (!this.#sessions.canHold(id)) return;
-    await this.#client
-      .patch(recordsOf(this.#sessions.idOf(id))[0], { set: { isGraceOver: true }, ...this.#ack })
-      .catch(ignoreFullOrTaken)
-      .catch(ignoreOutage);
+    const ids = this.withMissedIds(id).filter((each) => this.#sessions.canHold(each));
+    const noteIds = ids.map((each) => recordsOf(this.#sessions.idOf(each))[0]);
+    const change = { set: { isGraceOver: true }, ...this.#ack };
+    await Promise.all(
+      noteIds.map((noteId) => this.#client.patch(noteId, change).catch(ignoreFullOrTaken)),
+    );
   }
 
   /** Links a stored session to the one it replaces, and passes on its protection from eviction. */

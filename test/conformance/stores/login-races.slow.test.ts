@@ -173,9 +173,10 @@ const savingFirst: Routes = async (path, session, gate) => {
   const [, action, name = "", hold] = path.split("/");
   if (action === "logout") return session.destroy().then(() => ({}));
   if (action === "put") session.data()[name] = "book";
-  if (action === "renew") {
+  if (action?.startsWith("renew")) {
     await session.save();
     await session.regenerate();
+    if (action === "renew-twice") await session.regenerate();
     if (hold !== "before") session.data()[name] = "ada";
     await session.save();
     if (hold) await gate.pass();
@@ -215,14 +216,15 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
     });
 
     test(`${name}: the second click on a logout that leaves a value can begin a session`, async (t) => {
-      const { visit, jar } = await openShop(t, framework, {
-        ...options,
-        site: { routes: savingFirst },
-      });
-      await visit("/put/cart");
-      await visit("/renew/notice", jar.copy());
-      await visit("/put/csrf");
-      assert.deepEqual(await visit("/show"), { csrf: "book" });
+      const twice = framework.name === "koa-session" ? ["/renew-twice/notice"] : [];
+      for (const logout of ["/renew/notice", ...twice]) {
+        const given = { ...options, site: { routes: savingFirst } };
+        const { visit, jar } = await openShop(t, framework, given);
+        await visit("/put/cart");
+        await visit(logout, jar.copy());
+        await visit("/put/csrf");
+        assert.deepEqual(await visit("/show"), { csrf: "book" }, logout);
+      }
     });
 
     test(`${name}: no session of a double click that saves first outlives the logout`, async (t) => {
