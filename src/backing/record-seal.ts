@@ -3,13 +3,12 @@
 import { createHmac, createSecretKey, type KeyObject, randomBytes } from "node:crypto";
 import { lru } from "../base/lru.ts";
 import type { Value } from "../session/record.ts";
-import { decrypt, encrypt } from "../wire/gcm.ts";
+import { decrypt, encrypt, tagBytes } from "../wire/gcm.ts";
 import { derive, keyBytes } from "../wire/keyring.ts";
 import { limits } from "./limits.ts";
 
 export const formatVersion = 1;
 
-const tagBytes = 16;
 const saltAt = 5;
 const counterAt = 21;
 /** Every value has a unique header, so comparing headers shows whether a value has changed. */

@@ -1,9 +1,10 @@
 /** AES-256-GCM, which seals datagrams, the blocks on disk and the values in a backing store. */
 import { createCipheriv, createDecipheriv, type KeyObject } from "node:crypto";
-import { limits } from "../protocol/limits.ts";
 
 const algorithm = "aes-256-gcm";
-const options = { authTagLength: limits.sealBytes };
+/** The stored formats fix this length. */
+export const tagBytes = 16;
+const options = { authTagLength: tagBytes };
 
 /** Writes the encrypted content and its tag to `target`, from `at` on. The two may overlap. */
 export function encrypt(
@@ -28,7 +29,7 @@ export function decrypt(
   sealed: Buffer,
   at: number,
 ): Buffer | undefined {
-  const tagAt = sealed.length - limits.sealBytes;
+  const tagAt = sealed.length - tagBytes;
   const decipher = createDecipheriv(algorithm, secret, nonce, options);
   decipher.setAAD(associated).setAuthTag(sealed.subarray(tagAt));
   const content = decipher.update(sealed.subarray(at, tagAt));
