@@ -1,7 +1,7 @@
 export const limits = {
   /** How long a request of the client library may take, unless the app says otherwise. */
   clientTimeoutMsDefault: 1_000,
-  /** A sidecar may wait 10 s to send a write, and then 10 s for its peers to confirm the write. */
+  /** A sidecar may take 10 s to send a write and 10 s to confirm it. Only large sessions add to that. */
   confirmedWriteMsMax: 20_000,
   /** How often within one timeout the client pings a sidecar whose answer to a write is outstanding. */
   pingsPerTimeout: 4,

@@ -228,7 +228,9 @@ export class Simulation implements World {
     const { life } = node;
     const timeoutMs = life?.replica.slowPeers.timeoutMs ?? 0;
     if (life && timeoutMs > limits.barrierMsMax) life.patientMs = this.nowMs;
-    if (life?.replica.stream.hasLargeUnsent) life.largeUnsentMs = this.nowMs;
+    // At the end of time no peer lags, so this asks only whether a large session is unsent.
+    if (life?.replica.barrier.isDelayedByLarge(Number.POSITIVE_INFINITY))
+      life.largeUnsentMs = this.nowMs;
     life?.pace.afterTurn(life.replica, node.now.monotonicMs);
     life?.guard?.check();
     life?.stores?.checkEvicted(this.nowMs, node.now.wallMs);

@@ -78,6 +78,8 @@ export interface WriteOutcome {
 export interface Ack {
   readonly peers: number | "all";
   readonly timeoutMs: number;
+  /** With "all", the limit that includes the wait behind large sessions. By default there is none. */
+  readonly behindLargeMsMax?: number;
 }
 
 export interface DestroyedAll {

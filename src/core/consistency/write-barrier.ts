@@ -299,7 +299,8 @@ export class WriteBarrier {
   #barrierFor(ack: Ack, since: Mark, nowMs: number): Barrier {
     const open = this.#thisTurn;
     const isSame = open?.ack.peers === ack.peers && open.ack.timeoutMs === ack.timeoutMs;
-    if (isSame && open.since === since) return open;
+    const hasSameLimit = open?.ack.behindLargeMsMax === ack.behindLargeMsMax;
+    if (isSame && hasSameLimit && open.since === since) return open;
     this.#thisTurn = newBarrier(ack, since, this.#stream.sequence + 1, nowMs);
     this.#unsent.push(this.#thisTurn);
     return this.#thisTurn;
@@ -313,10 +314,7 @@ export class WriteBarrier {
     this.#unsent = this.#unsent.filter((barrier) => {
       if (barrier.time < unsentTime) barrier.last = Math.min(barrier.last, stream.sequenceTaken);
       if (this.#givenUpTime > barrier.since.time) barrier.holders = undefined;
-      // The wait behind a large session does not count against the timeout of a save. The save would
-      // be answered unsent, and its user's next request would find the old session on another node.
-      if (stream.hasLargeUnsent && barrier.ack.peers === "all")
-        barrier.giveUpMs = nowMs + barrier.ack.timeoutMs;
+      if (stream.hasLargeUnsent) restartTimeout(barrier, nowMs);
       if (barrier.last <= stream.sequence) {
         last = Math.max(last, barrier.last);
         this.#beginWait(barrier, nowMs);
@@ -528,6 +526,16 @@ function newBarrier(ack: Ack, since: Mark, first: number, nowMs: number): Barrie
     holders: new Set(),
     waiters: [],
   };
+}
+
+/**
+ * The wait behind a large session does not count against the timeout of a save. That would be answered
+ * unsent, and its user's next request would find the old session on another node.
+ */
+function restartTimeout(barrier: Barrier, nowMs: number): void {
+  const { peers, timeoutMs, behindLargeMsMax = Number.POSITIVE_INFINITY } = barrier.ack;
+  if (peers !== "all") return;
+  barrier.giveUpMs = Math.min(nowMs + timeoutMs, barrier.beganMs + behindLargeMsMax);
 }
 
 /** A slow node may read its socket seconds late, so it keeps waiting for a peer that it hears. */

@@ -19,6 +19,13 @@ import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
 import { idsOfScopes, type LeaseScope, slotsOf } from "./lease-scope.ts";
 
+/** Other nodes wait for the lease, so its writes cannot wait behind large sessions as long as a save. */
+const ackOfLease = {
+  peers: "all",
+  timeoutMs: limits.leaseMs,
+  behindLargeMsMax: limits.confirmMsMax,
+} as const;
+
 /** The right to run one conditional command, which no other node has for the same keys. */
 export interface KeyLease {
   isValid(nowMs: number): boolean;
@@ -240,7 +247,6 @@ export class Leases {
   #replicate(nowMs: number, done: Replicated): void {
     const { barrier, nodesMin, peers } = this.#parts;
     const since = barrier.mark;
-    const ackOfLease = { peers: "all", timeoutMs: limits.leaseMs } as const;
     barrier.wait(ackOfLease, nowMs, (count, isEverywhere, thenMs, isSent) => {
       const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
       const mayGrow = count < ack.peers && peers.up().some((peer) => seemsSlow(peer, thenMs));

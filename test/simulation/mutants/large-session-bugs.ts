@@ -24,7 +24,7 @@ export const largeSessions: readonly PlantedBug[] = [
   {
     name: "large sessions: a save behind one is answered unsent",
     file: "core/consistency/write-barrier.ts",
-    find: "barrier.giveUpMs = nowMs + barrier.ack.timeoutMs;",
+    find: "restartTimeout(barrier, nowMs);",
     replace: ";",
     why: "the next request of a Node app finds the old session",
     test: scenarios,

@@ -1985,8 +1985,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login that saves first ends an overlapping one",
     file: "adapters/login/rotations.ts",
-    find: "mayBeLogout && !owners.isNamedIn(values)",
-    replace: "mayBeLogout",
+    find: "!mayBeLogout || owners.isNamedIn(values)",
+    replace: "!mayBeLogout",
     why: "nobody is logged in after a double click, although the store sees the user",
     test: model,
   },
@@ -2059,8 +2059,8 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login without owner counts as a logout if it saves first",
     file: "adapters/login/rotations.ts",
-    find: "owners.areNamed && regenerated.isAfterSave",
-    replace: "regenerated.isAfterSave",
+    find: "owners.areNamed || isEmpty",
+    replace: "true",
     why: "nobody is logged in after a double click",
     test: "conformance/stores/login-races.slow",
     named: "without owner",

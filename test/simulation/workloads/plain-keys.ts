@@ -171,7 +171,9 @@ export class PlainKeys {
     // A write is answered after the earlier ones, which may still have had the longer timeout.
     const isBehindLarge = this.#apps.hasSeenLarge(node, writtenMs - limits.slowBarrierMsMax);
     const mostMs = isSlow || isBehindLarge ? slowDelayMsMax : delayMsMax;
-    const sentMs = Math.max(writtenMs, life.largeUnsentMs);
+    // No link of the simulator needs longer than `slowDelayMsMax` for the node's own large sessions.
+    const { largeUnsentMs = 0 } = life;
+    const sentMs = Math.min(Math.max(writtenMs, largeUnsentMs), writtenMs + slowDelayMsMax);
     hold(nowMs - sentMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
     if (isSlow || isBehindLarge || this.#wasRepairPutOff(node, life, writtenMs)) return;
     const before = this.#delayed.get(life);

@@ -93,7 +93,7 @@ export interface Life {
   /** When it last took itself for the slow node, whose writes wait longer. */
   patientMs: number;
   /** When it last had a large session yet to send. */
-  largeUnsentMs: number;
+  largeUnsentMs?: number;
 }
 
 const classes: readonly EvictionClass[] = ["session", "kept", "probable", "lock", 0, 1];
@@ -370,7 +370,6 @@ export class SimNode implements Outbox {
       startedMs: nowMs,
       readyMs: Number.POSITIVE_INFINITY,
       patientMs: Number.NEGATIVE_INFINITY,
-      largeUnsentMs: Number.NEGATIVE_INFINITY,
     };
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);

@@ -166,19 +166,18 @@ test("a save waits behind a large session for longer than any timeout", () => {
   assert(cluster.nowMs - writtenMs > limits.confirmMsMax);
 });
 
-test("a command whose write is not sent in time is uncertain, although its lease was renewed", () => {
+test("a command whose write is never sent is uncertain, although its lease was renewed", () => {
   const { cluster, nodes, write, lease } = commandCluster({
     replica: { rateBytesPerSecondMax: 500_000 },
   });
   const [, holder] = nodes;
   const taken = lease(holder, "lock").result;
-  write(holder, "s", "v".repeat(2 * limits.smallRecordBytesMax));
-  for (const id of ["one", "two"]) write(holder, id, "v".repeat(limits.smallRecordBytesMax - 17));
+  write(holder, "s", largest);
   write(holder, "lock", "taken");
   const outcomes: boolean[] = [];
   taken?.release(holder.now.monotonicMs, (isCertain) => outcomes.push(isCertain));
   holder.wake();
-  assert(cluster.advanceUntil(() => outcomes.length > 0, 60_000));
+  cluster.advance(limits.confirmMsMax + 100);
   assert.deepEqual(outcomes, [false]);
 });
 
