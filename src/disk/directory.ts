@@ -1,7 +1,7 @@
 import { type FileHandle, mkdir, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { openFile, syncFileData } from "../files/file-handles.ts";
 import { syncDirectoryAsync } from "../files/sync-directory.ts";
-import { syncFileData } from "../files/sync-file.ts";
 import { blockStep } from "./block-head.ts";
 import type { DiskWork } from "./disk-log.ts";
 import { asideName, inReadingOrder, readFileName } from "./file-names.ts";
@@ -26,7 +26,7 @@ export class Directory {
 
   /** Reads a file from offset `start`. A chunk is valid until the next is asked for. */
   async *read(name: string, start = 0): AsyncGenerator<Buffer> {
-    await using file = await open(join(this.path, name), "r");
+    await using file = await openFile(join(this.path, name), "r");
     const readInto = (buffer: Buffer, at: number) => {
       const reading = file.read(buffer, 0, buffer.length, at);
       // The error is thrown where the read is awaited, which may be many turns later.

@@ -1,6 +1,5 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
-import { open } from "node:fs/promises";
-import { syncFile } from "./sync-file.ts";
+import { openFile, syncFile } from "./file-handles.ts";
 
 /** These errors mean that the directory is unreadable, or that its file system cannot sync it. */
 const unsupported = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP", "EISDIR", "EBADF"]);
@@ -21,7 +20,7 @@ export function syncDirectory(path: string): void {
 /** The same for a process that serves meanwhile. */
 export async function syncDirectoryAsync(path: string): Promise<void> {
   try {
-    await using directory = await open(path, "r");
+    await using directory = await openFile(path, "r");
     await syncFile(directory);
   } catch (error) {
     ignoreUnsupported(error);

@@ -1,11 +1,11 @@
-import { open, rename, unlink } from "node:fs/promises";
+import { rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { formatSize } from "../../../base/size.ts";
 import type { StateStream } from "../../../client/state-stream.ts";
+import { openFile, syncFile } from "../../../files/file-handles.ts";
 import { syncDirectory } from "../../../files/sync-directory.ts";
-import { syncFile } from "../../../files/sync-file.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
@@ -74,7 +74,7 @@ function writeOut(bytes: Uint8Array): Promise<void> {
 async function writeFile(stream: StateStream, path: string): Promise<void> {
   const part = `${path}.part`;
   try {
-    await using file = await open(part, "w", 0o600);
+    await using file = await openFile(part, "w", 0o600);
     await copy(stream, (bytes) => file.appendFile(bytes), path);
     await syncFile(file);
     await rename(part, path);
