@@ -21,7 +21,7 @@ interface Round {
   readonly beganMs: number;
   createStamp?: Stamp | undefined;
   createdMs?: number;
-  /** The answered deletion of this life. */
+  /** The answered deletion of this life, or its last write if it expires. */
   end?: Answered;
   /** False once a request has failed or was excused, so that the key's state is unknown. */
   isCertain: boolean;
@@ -109,6 +109,15 @@ export class ReusedKeys {
   }
 
   #end(round: Round, value: string, change: Answered, done: () => void): void {
+    if (round.ttlMs > 0) {
+      // A node that has missed this life still shows an earlier one when this one has expired.
+      const isAt = ({ life }: SimNode) => {
+        const record = life?.replica.store.peek(round.id);
+        if (record === undefined || !hasLife(record)) return true;
+        return record.life.stamp.time >= (round.createStamp?.time ?? 0);
+      };
+      round.end = { ...change, isAt };
+    }
     if (round.ttlMs > 0 || !round.isCertain) return void done();
     let written: Pick<Answered, "writer" | "writtenMs"> | undefined;
     const destroy = (request: Request) => {
@@ -189,7 +198,8 @@ export class ReusedKeys {
   #excuse(round: Round, { node, sentMs }: Request, write?: Answered): Excuse | undefined {
     const { reach, rolledBackMs } = this.#apps;
     if (rolledBackMs >= round.beganMs) return "store-loss";
-    return write && reach.excuseMiss(node, write, sentMs);
+    if (write === undefined || write.isAt(node)) return undefined;
+    return reach.excuseMiss(node, write, sentMs);
   }
 }
 
