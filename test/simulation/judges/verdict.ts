@@ -361,6 +361,12 @@ export interface Standing {
   readonly joins: boolean;
 }
 
+/** A peer asks every 15 s about a lost member that it has never met, as PROTOCOL.md says. */
+function watchersOf({ replica }: Life, nodes: readonly SimNode[]): number {
+  if (replica.discovery.list().every(({ isReachable }) => isReachable)) return 0;
+  return nodes.filter(({ life }) => life?.replica.discovery.hasLostStrangers).length;
+}
+
 export function checkIdleTraffic(
   demands: Demands,
   before: ReadonlyMap<SimNode, Standing>,
@@ -380,7 +386,8 @@ export function checkIdleTraffic(
     const narrow = Math.max(then.narrow, narrowOf(node));
     const forNarrow = narrow * idleBytesPerSecondAndNarrow;
     const lists = node.life.replica.counters.membership.listsSent - then.lists;
-    hold(lists <= idleListsMax, idle, () => `${node.label} sent ${lists} lists of members`);
+    const listsMax = idleListsMax + watchersOf(node.life, demands.nodes);
+    hold(lists <= listsMax, idle, () => `${node.label} sent ${lists} lists of members`);
     const forLists = (lists * demands.nodes.length * listBytesPerMember * 1_000) / forMs;
     const left = node.life.replica.roster.members().filter(({ goneMs }) => goneMs !== undefined);
     const forAway = forSeeds + left.length * idleBytesPerSecondAndAddressLeft;
