@@ -388,7 +388,8 @@ export function checkIdleTraffic(
     const lists = node.life.replica.counters.membership.listsSent - then.lists;
     const listsMax = idleListsMax + watchersOf(node.life, demands.nodes);
     hold(lists <= listsMax, idle, () => `${node.label} sent ${lists} lists of members`);
-    const forLists = (lists * demands.nodes.length * listBytesPerMember * 1_000) / forMs;
+    const listed = Math.max(demands.nodes.length, node.life.replica.discovery.list().length);
+    const forLists = (lists * listed * listBytesPerMember * 1_000) / forMs;
     const left = node.life.replica.roster.members().filter(({ goneMs }) => goneMs !== undefined);
     const forAway = forSeeds + left.length * idleBytesPerSecondAndAddressLeft;
     const allowed = idleBytesPerSecondMax + ways * perWay + forAway + forNarrow + forLists;
