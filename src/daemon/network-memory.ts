@@ -75,7 +75,9 @@ export class NetworkMemory {
     this.#running = running;
     const before = this.#before;
     if (before?.node === node && before.host === this.#host() && before.port === port) {
-      driver.replica.roster.recall(before.members.filter(({ address }) => address !== own));
+      const { roster, evidence } = driver.replica;
+      roster.recall(before.members.filter(({ address }) => address !== own));
+      evidence.mayHaveUnknownMembers &&= before.members.some(({ isLeftRunning }) => isLeftRunning);
       driver.wake();
     }
     // Among several networks, `auto` has only guessed by the routes, until a peer confirms it.

@@ -19,6 +19,7 @@ import type { SessionService } from "../local/service.ts";
 import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { StartHold } from "../local/start-hold.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
+import { isLoopback } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
 import { newBootId } from "./boot-id.ts";
@@ -178,6 +179,7 @@ async function makeParts(
     replica: {
       ...replicaSettings(configuration),
       name: node,
+      isOnNetwork: !isLoopback(uplink.interface.address),
       classify,
       originOf,
       isPage: isPageId,

@@ -209,7 +209,9 @@ export class Join {
     const isReading = this.#parts.restoration.isOpen;
     if (isReading) this.#readingMs = nowMs;
     else if (!this.#compares(nowMs)) this.#pullFrom(donors, partial, nowMs);
-    const unreachable = unverifiedDonors(peers, this.startedWallMs, nowMs);
+    // This node's clock may be ahead, so it takes no peer for a replay before that peer can answer.
+    const isYoung = nowMs < this.#startedMs + protocolLimits.downAfterMs;
+    const unreachable = unverifiedDonors(peers, isYoung ? 0 : this.startedWallMs, nowMs);
     const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#waitedMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
     // The throttle may have dropped datagrams of peers that have sessions.

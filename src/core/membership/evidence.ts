@@ -11,6 +11,8 @@ export interface EvidenceOptions {
   readonly discoveryMs?: number;
   /** A node serves no sessions while fewer nodes are reachable, including itself. */
   readonly nodesMin?: number;
+  /** Whether other hosts can reach this node, so that it may have members which nothing names. */
+  readonly isOnNetwork?: boolean;
 }
 
 /** The signs that there are members which this node has not met. */
@@ -48,6 +50,8 @@ export class Evidence {
   readonly #discovery: Discovery;
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
+  /** Whether this node is on a network, and does not remember that it left no member running. */
+  mayHaveUnknownMembers: boolean;
   #survivors: readonly Survivor[] = [];
   #lastRunEndMs = 0;
   #resumesAlone = false;
@@ -64,6 +68,7 @@ export class Evidence {
     this.#discovery = discovery;
     this.#discoveryMs = options.discoveryMs ?? limits.discoveryMsDefault;
     this.#nodesMin = options.nodesMin ?? 1;
+    this.mayHaveUnknownMembers = options.isOnNetwork ?? false;
   }
 
   start(nowMs: number): void {
@@ -88,6 +93,7 @@ export class Evidence {
    * waits for no silent member, and merges with each one that turns up.
    */
   servedAlone(agoMs: number): void {
+    this.mayHaveUnknownMembers = false;
     // The disk is told only at intervals, so a crash may have come that much later.
     this.#resumesAlone = agoMs >= 0 && agoMs < limits.aloneResumeMsMax + limits.aloneNoteMsMax;
   }
@@ -192,9 +198,10 @@ export class Evidence {
     if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
     if (this.#resumesAlone) return this.#startedMs;
     if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs();
-    if (this.#state === "found" || !this.#discovery.seeds.areConfigured) return this.#startedMs;
-    // A member that the names no longer list may be about to find this node.
-    return Math.min(this.#timeoutMs(), this.#startedMs + limits.seedAloneMs);
+    const mayBeFound = this.mayHaveUnknownMembers || this.#discovery.seeds.areConfigured;
+    if (this.#state === "found" || !mayBeFound) return this.#startedMs;
+    // A member that is stalled, or that the names no longer list, may be about to find this node.
+    return Math.min(this.#timeoutMs(), this.#startedMs + limits.searchMsMin);
   }
 
   /** The node has become ready. `isInSync`: a ready member has given it everything. */

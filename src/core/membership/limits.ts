@@ -73,8 +73,8 @@ export const limits = {
   seedSearchMs: 1_000,
   /** ...and otherwise. A newcomer whose own lookups fail must be found before its wait ends. */
   seedResolveEveryMs: 5_000,
-  /** A node with configured peers starts alone no sooner, so that others can greet it twice. */
-  seedAloneMs: 2_500,
+  /** A node that may have members starts alone no sooner. They can greet it twice, or stall for 2 s. */
+  searchMsMin: 2_500,
   /** A node that served alone waits for no member if it is back within this time. */
   aloneResumeMsMax: 60_000,
   /** The greatest age of the note on its disk which says that it serves alone. */

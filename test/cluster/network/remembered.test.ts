@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { limits } from "../../support/limits.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { KeyFiles } from "../../support/processes/key-files.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
@@ -43,6 +44,19 @@ for (const variable of ["SESSIONCAST_SESSIONS_DIRECTORY", "SIDECAR_CACHE_DIRECTO
     await cluster.converged(2);
   });
 }
+
+test("a node on a network does not start alone while a peer may only stall", {
+  skip,
+}, async (t) => {
+  const { cluster, other, node } = await openSite(t, "SIDECAR_CACHE_DIRECTORY");
+  await node.kill("SIGINT");
+  other.signal("SIGSTOP");
+  await node.start();
+  const { uptimeMs } = await (await node.client()).stats();
+  assert(Number(uptimeMs) >= limits.searchMsMin, `ready after ${uptimeMs} ms`);
+  other.signal("SIGCONT");
+  await cluster.converged(1);
+});
 
 test("a node returns from a VPN to its own interface when that is back", { skip }, async (t) => {
   const { lab, host, node } = await openSite(t, "SIDECAR_CACHE_DIRECTORY");

@@ -1243,7 +1243,7 @@ const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: a list with only this node is trusted at once",
     file: "core/membership/evidence.ts",
-    find: " + limits.seedAloneMs",
+    find: " + limits.searchMsMin",
     replace: "",
     why: "the node is ready before the last holder has found it",
     test: "simulation/scenarios/membership/discovery",

@@ -19,7 +19,7 @@ class Pods extends VirtualCluster {
     super({ seed, nodes, replica: { mode: "unicast", seeds: ["service"], ...replica } });
     this.publish(...this.nodes);
     this.startAll();
-    assert(this.advanceUntil(() => this.ready, limits.seedAloneMs + 100));
+    assert(this.advanceUntil(() => this.ready, limits.searchMsMin + 100));
   }
 
   /** Without any pod the name fails. */
@@ -164,7 +164,7 @@ test("the only listed node restarts, and is found by the others before it is rea
   pods.node(0).leave();
   pods.advance(100_000);
   pods.node(0).start();
-  assert(pods.advanceUntil(() => pods.ready, limits.seedAloneMs));
+  assert(pods.advanceUntil(() => pods.ready, limits.searchMsMin));
   assert.equal(pods.node(0).replica.store.live.size, 5);
 });
 
@@ -279,7 +279,7 @@ test("the last holder finds a successor whose name lists only itself, or gives u
   pods.advance(15_000);
   const next = pods.launch();
   pods.publish(next);
-  assert(pods.advanceUntil(() => pods.ready, limits.seedAloneMs));
+  assert(pods.advanceUntil(() => pods.ready, limits.searchMsMin));
   assert.equal(next.replica.store.live.size, 5);
   assert(pods.advanceUntil(() => pods.live.length === 1, 2_000));
   next.leave(linger);
@@ -449,4 +449,24 @@ test("a node that is cut off while it fetches the sessions waits for its ready d
   pods.linked = () => true;
   assert(pods.advanceUntil(() => pods.ready, 30_000));
   assert.equal(next.replica.store.live.size, 2_000);
+});
+
+test("a multicast node on a network waits for an only peer that stalls for 2 s", () => {
+  const site = new VirtualCluster({ seed: 1, nodes: 2, replica: { isOnNetwork: true } });
+  const [holder, newcomer] = [site.node(0), site.node(1)];
+  holder.start();
+  assert(site.advanceUntil(() => site.ready, limits.searchMsMin + 100));
+  holder.replica.sessions.create("login", [], lifetime, holder.now);
+  holder.pause(2_000, "both", 100);
+  newcomer.start();
+  assert(site.advanceUntil(() => site.ready, limits.searchMsMin));
+  const events = newcomer.events.filter(({ event }) => event === "ready");
+  assert.deepEqual(events, [{ event: "ready", reason: "in_sync", sessions: 1 }]);
+});
+
+test("a single server does not wait for peers again, however long it was off", () => {
+  const site = new VirtualCluster({ seed: 1, nodes: 1, replica: { isOnNetwork: true } });
+  site.startAll();
+  site.node(0).replica.evidence.servedAlone(limits.discoveryMsDefault * 100);
+  assert(site.advanceUntil(() => site.ready, limits.joinAloneMs + 100));
 });

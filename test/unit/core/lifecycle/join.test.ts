@@ -232,7 +232,9 @@ test("a node that hears sessions of a peer that it cannot reach is not ready", (
 
 test("replayed datagrams and empty nodes do not keep a node from becoming ready", () => {
   const before = { count: 5, wallMs: startWallMs - 60_000, machineMs: startWallMs - 60_000 };
-  assert.equal(unanswered(1_000, before).replica.phase, "ready");
+  const early = unanswered(limits.downAfterMs - 100, before);
+  assert.equal(early.replica.phase, "joining", "it may be a peer whose clock is behind");
+  assert.equal(unanswered(limits.downAfterMs + 100, before).replica.phase, "ready");
   assert.equal(unanswered(1_000, { count: 0 }).replica.phase, "ready");
 });
 
