@@ -138,7 +138,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     await disk?.close();
     throw error;
   });
-  hold.endIn();
+  hold.endAfter(() => driver.now().monotonicMs - driver.replica.join.startedMs);
   memory.start({ node, port: gossip.port, driver, holdsLock: () => disk?.holdsLock === true });
   warnings.watch(() => [...budget.warnings, ...parts.ofNetwork, ...faultWarnings(configuration)]);
   const looking = watchHealth(parts, options);

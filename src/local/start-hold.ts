@@ -18,9 +18,11 @@ export class StartHold {
     this.#isReady = isReady;
   }
 
-  /** The node has begun to look for its peers. */
-  endIn(ms: number = limits.startHoldMs): void {
-    setTimeout(() => this.end(), ms).unref();
+  /** `searchedMs` tells how long the node has looked for its peers. A long pause sets that back. */
+  endAfter(searchedMs: () => number): void {
+    const leftMs = this.isOn ? limits.startHoldMs - searchedMs() : 0;
+    if (leftMs > 0) setTimeout(() => this.endAfter(searchedMs), leftMs).unref();
+    else this.end();
   }
 
   end(): void {
@@ -47,21 +49,20 @@ export class StartHold {
     while (this.isOn && !condition()) await delay(limits.startRetryMs, undefined, { ref: false });
   }
 
-  /** Returns the service with waits that are repeated if they fail within `patienceMs`. */
-  around(service: SessionService, patienceMs = Number.POSITIVE_INFINITY): SessionService {
+  /** Returns the service with waits that are repeated if they fail during the hold. */
+  around(service: SessionService): SessionService {
     const repeat = <Result>(
       attempt: (done: (result: Result) => void) => void,
       hasFailed: (result: Result) => boolean,
       done: (result: Result) => void,
       ids: readonly string[] = [],
-      untilMs = performance.now() + patienceMs,
     ): void => {
       // An attempt that began before the node was ready may fail after that.
       const mayRepeat = this.isOn;
       attempt((result) => {
-        const isPatient = (this.isOn || this.#isReady()) && performance.now() < untilMs;
+        const isPatient = this.isOn || this.#isReady();
         if (!mayRepeat || !isPatient || !hasFailed(result)) done(result);
-        else this.later(() => repeat(attempt, hasFailed, done, ids, untilMs), ids);
+        else this.later(() => repeat(attempt, hasFailed, done, ids), ids);
       });
     };
     const isBehind = (id: string) => this.#waitingIds.size > 0 && this.#waitingIds.has(id);

@@ -63,6 +63,8 @@ export class Join {
   /** The records that the join missed, or undefined if none are known to be missing. */
   shortfall: Shortfall | undefined;
   startedWallMs = 0;
+  /** When the node began to look for its peers, which it does again after a long pause. */
+  startedMs = 0;
   /**
    * Since when all members' writes wait for this node. An earlier transfer or digest could miss
    * one of them.
@@ -71,7 +73,6 @@ export class Join {
   /** The ready peers with records that this join has seen, each with the time since which it has. */
   readonly #donors = new Map<Peer, number>();
   #phase: Phase = "joining";
-  #startedMs = 0;
   /**
    * When this node last waited for a member or a disk. It adopted no other time until then, and what
    * joining peers have said until then may have left out their disks.
@@ -110,7 +111,7 @@ export class Join {
 
   start({ monotonicMs, wallMs }: Now): void {
     this.#parts.evidence.start(monotonicMs);
-    this.#startedMs = monotonicMs;
+    this.startedMs = monotonicMs;
     this.startedWallMs = wallMs;
     this.#advancedMs = monotonicMs;
     this.#verdictDueMs = monotonicMs;
@@ -184,7 +185,7 @@ export class Join {
   /** Restarts discovery after a long pause of the process. */
   resumed(pausedMs: number, nowMs: number): void {
     if (pausedMs < protocolLimits.ownPauseMsMin) return;
-    this.#startedMs = nowMs;
+    this.startedMs = nowMs;
     this.#helloCount = 0;
   }
 
@@ -210,14 +211,14 @@ export class Join {
     if (isReading) this.#readingMs = nowMs;
     else if (!this.#compares(nowMs)) this.#pullFrom(donors, partial, nowMs);
     // This node's clock may be ahead, so it takes no peer for a replay before that peer can answer.
-    const isYoung = nowMs < this.#startedMs + protocolLimits.downAfterMs;
-    const unreachable = unverifiedDonors(peers, isYoung ? 0 : this.startedWallMs, nowMs);
-    const apart = donorsWithOtherTime(peers, Math.max(this.#startedMs, this.#waitedMs), nowMs);
+    const patientMs = this.startedMs + protocolLimits.downAfterMs;
+    const unreachable = unverifiedDonors(peers, nowMs < patientMs ? 0 : this.startedWallMs, nowMs);
+    const apart = donorsWithOtherTime(peers, Math.max(this.startedMs, this.#waitedMs), nowMs);
     const sources = [...donors, ...partial.filter((peer) => !this.#isExhausted(peer))];
     // The throttle may have dropped datagrams of peers that have sessions.
     const throttledUntilMs = Math.min(
       peers.throttledAtMs + limits.throttledMs,
-      this.#startedMs + limits.throttledMsMax,
+      this.startedMs + limits.throttledMsMax,
     );
     const soonestMs = Math.max(this.#aloneMs(), throttledUntilMs, evidence.searchedMs());
     const hasUntoldDisk = (peer: Peer) =>
@@ -240,7 +241,7 @@ export class Join {
     this.stalledOn = this.isStalled(nowMs) ? [...asked, ...unreachable] : [];
     this.#verdictDueMs = this.#nextVerdictMs(
       [...donors, ...partial],
-      [soonestMs, introducedMs],
+      [soonestMs, introducedMs, unreachable.length > 0 ? patientMs : 0],
       nowMs,
     );
   }
@@ -287,12 +288,12 @@ export class Join {
 
   /** From this time on the node no longer waits for a complete node to appear. */
   #aloneMs(): number {
-    return this.#startedMs + limits.joinAloneMs;
+    return this.startedMs + limits.joinAloneMs;
   }
 
   #nextHelloMs(): number {
     const offsetMs = protocolLimits.helloMs[this.#helloCount];
-    if (offsetMs !== undefined) return this.#startedMs + offsetMs;
+    if (offsetMs !== undefined) return this.startedMs + offsetMs;
     // The replies to a hello carry the peers' digests.
     return this.#isComparing ? this.#helloMs + limits.leaveHelloMs : Number.POSITIVE_INFINITY;
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { limits } from "../../../src/local/limits.ts";
 import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { StartHold } from "../../../src/local/start-hold.ts";
@@ -55,6 +56,23 @@ for (const [commands, expected] of cases) {
     assert.match(JSON.stringify(await reply), /LOADING/);
   });
 }
+
+test("the hold begins again with the search, as after a pause of the process", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const hold = new StartHold(() => false);
+  let searchedMs = 0;
+  const pass = (ms: number) => {
+    searchedMs += ms;
+    t.mock.timers.tick(ms);
+  };
+  hold.endAfter(() => searchedMs);
+  pass(limits.startHoldMs - 100);
+  searchedMs = 0;
+  pass(limits.startHoldMs - 1);
+  assert(hold.isOn);
+  pass(1);
+  assert(!hold.isOn);
+});
 
 test("a request does not overtake a held one for the same session", async () => {
   let isReady = false;
