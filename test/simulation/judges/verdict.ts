@@ -388,7 +388,10 @@ export function checkIdleTraffic(
     const lists = node.life.replica.counters.membership.listsSent - then.lists;
     const listsMax = idleListsMax + watchersOf(node.life, demands.nodes);
     hold(lists <= listsMax, idle, () => `${node.label} sent ${lists} lists of members`);
-    const listed = Math.max(demands.nodes.length, node.life.replica.discovery.list().length);
+    // The node's own list must not raise its allowance beyond the boots that have existed.
+    const boots = demands.nodes.reduce((sum, { starts }) => sum + starts, 0);
+    const own = Math.min(boots, node.life.replica.discovery.list().length);
+    const listed = Math.max(demands.nodes.length, own);
     const forLists = (lists * listed * listBytesPerMember * 1_000) / forMs;
     const left = node.life.replica.roster.members().filter(({ goneMs }) => goneMs !== undefined);
     const forAway = forSeeds + left.length * idleBytesPerSecondAndAddressLeft;

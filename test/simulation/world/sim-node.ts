@@ -120,7 +120,7 @@ export class SimNode implements Outbox {
   readonly #world: World;
   readonly #process: Process | undefined;
   #life: Life | undefined;
-  #starts = 0;
+  starts = 0;
   #moves = 0;
   #rotated = false;
   /** Requests that wait for the end of a pause. */
@@ -160,11 +160,11 @@ export class SimNode implements Outbox {
   }
 
   get label(): string {
-    return `node ${this.index} (start ${this.#starts})`;
+    return `node ${this.index} (start ${this.starts})`;
   }
 
   get hasRestarted(): boolean {
-    return this.#starts > 1;
+    return this.starts > 1;
   }
 
   get running(): boolean {
@@ -305,13 +305,13 @@ export class SimNode implements Outbox {
 
   start(): void {
     const { nowMs, issued, options, trace } = this.#world;
-    this.#starts += 1;
+    this.starts += 1;
     const boot = this.#bootId();
     const identity = clusterIdentity(this.#apartBy === "cluster" ? "another" : "simulated");
     const replica = new Replica(
       {
         boot,
-        name: nodeName(options.names, this.index, this.#starts),
+        name: nodeName(options.names, this.index, this.starts),
         hashKey: identity.hashKey,
         bytesMax: this.capacity.bytes,
         countMax: this.capacity.count,
@@ -645,7 +645,7 @@ export class SimNode implements Outbox {
   #bootId(): string {
     const { wallMs } = this.clock.at(this.#world.nowMs);
     const chance = this.#world.boots.uint32().toString(16).padStart(8, "0");
-    const own = (this.index * 256 + this.#starts * 2).toString(16).padStart(4, "0");
+    const own = (this.index * 256 + this.starts * 2).toString(16).padStart(4, "0");
     const random = Buffer.from(chance.slice(4) + chance.slice(0, 4) + own, "hex");
     return bootIdOf(Math.max(0, Math.floor(wallMs)), random);
   }
