@@ -4,6 +4,7 @@ import type { Configuration } from "../configuration/configuration.ts";
 import { readPortAddress } from "../configuration/loopback-address.ts";
 import { isInImage, isMountPoint } from "../files/container.ts";
 import { readPasswordFile } from "../keys/password-file.ts";
+import { limits as localLimits } from "../local/limits.ts";
 import { type LocalServer, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
 import { redisLimits } from "../local/redis/key-facts.ts";
@@ -86,7 +87,7 @@ async function open(sockets: LocalSockets, options: SocketOptions): Promise<stri
   };
   const apps = await startServer({
     ...forApps,
-    service: hold?.around(shared()) ?? shared(),
+    service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
     opening: options.opening,
     trackedMax,
     path: socketPathOf(local, log),

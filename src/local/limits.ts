@@ -9,6 +9,8 @@ export const limits = {
   /** For how long after its start a node holds commands instead of refusing them; see `StartHold`. */
   startHoldMs: 3_000,
   startRetryMs: 10,
+  /** A native request is not repeated after this time, so that it ends within a client's timeout. */
+  startHoldNativeMs: 250,
   /** A key that is charged more is no lock, however it was written. */
   lockBytesMax: 512,
   /** Requests over a limit are counted for so many patterns, found in so much of each key. */

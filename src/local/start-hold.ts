@@ -4,7 +4,7 @@ import type { SessionService } from "./service.ts";
 
 /**
  * Lets commands wait that a node cannot answer only because it has just started. An app that nobody
- * can change takes LOADING for a lost session. The hold ends a fixed time after the start, since a
+ * can change takes LOADING for a lost session. The hold ends a few seconds after the start, since a
  * node that stays unready should fail quickly, so that the load balancer tries another server.
  */
 export class StartHold {
@@ -49,20 +49,21 @@ export class StartHold {
     while (this.isOn && !condition()) await delay(limits.startRetryMs, undefined, { ref: false });
   }
 
-  /** Returns the service with waits that are repeated if they fail during the hold. */
-  around(service: SessionService): SessionService {
+  /** Returns the service with waits that are repeated if they fail within `patienceMs`. */
+  around(service: SessionService, patienceMs = Number.POSITIVE_INFINITY): SessionService {
     const repeat = <Result>(
       attempt: (done: (result: Result) => void) => void,
       hasFailed: (result: Result) => boolean,
       done: (result: Result) => void,
       ids: readonly string[] = [],
+      untilMs = performance.now() + patienceMs,
     ): void => {
       // An attempt that began before the node was ready may fail after that.
       const mayRepeat = this.isOn;
       attempt((result) => {
-        const isPatient = this.isOn || this.#isReady();
+        const isPatient = (this.isOn || this.#isReady()) && performance.now() < untilMs;
         if (!mayRepeat || !isPatient || !hasFailed(result)) done(result);
-        else this.later(() => repeat(attempt, hasFailed, done, ids), ids);
+        else this.later(() => repeat(attempt, hasFailed, done, ids, untilMs), ids);
       });
     };
     const isBehind = (id: string) => this.#waitingIds.size > 0 && this.#waitingIds.has(id);

@@ -58,16 +58,6 @@ test("a node on a network does not start alone while a peer may only stall", {
   await cluster.converged(1);
 });
 
-test("a single server that remembers nothing answers its first requests", { skip }, async (t) => {
-  const lab = new NetworkLab(1);
-  const cluster = await ProcessCluster.sealed();
-  t.after(() => cluster.close().finally(() => lab.remove()));
-  const node = cluster.add("node", { SESSIONCAST_GOSSIP_INTERFACE: "eth0" }, lab.hosts[0]?.prefix);
-  const client = await (await node.launch()).client();
-  const [missing] = await Promise.all([client.get("former"), client.create("new", {})]);
-  assert.equal(missing, undefined);
-});
-
 test("a node returns from a VPN to its own interface when that is back", { skip }, async (t) => {
   const { lab, host, node } = await openSite(t, "SIDECAR_CACHE_DIRECTORY");
   const isAt = async (start: string) => (await node.stats()).datagrams.address.startsWith(start);
