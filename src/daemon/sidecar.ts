@@ -126,7 +126,7 @@ export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
     call: (name, json, done) => void runCall({ ...callParts, service }, name, json).then(done),
   });
   const hold = new StartHold(service.knowsAll);
-  const opening = hold.until(() => hasPeerToAsk(driver));
+  const opening = disk && hold.until(() => hasPeerToAsk(driver));
   const serving = { local, service: participant.guard(service), inherited, hold, opening, log };
   const socketPath = await openLocalSockets(sockets, { ...budget, ...serving });
   disk?.open();

@@ -129,21 +129,15 @@ test("the socket unit holds the service's socket, for the service's group", () =
   assert.equal(settingOf(service, "RuntimeDirectoryPreserve"), "yes");
 });
 
-for (const hasDisk of [true, false]) {
-  const name = `a lone node ${hasDisk ? "with" : "without"} a disk`;
-  test(`${name} lets Node apps wait at the held socket, but not forever`, async (t) => {
-    const disks = await DiskSite.open();
-    t.after(() => disks.close());
-    const node = disks.add("a", {
-      SESSIONCAST_GOSSIP_NODES_MIN: "2",
-      ...(!hasDisk && { SESSIONCAST_SESSIONS_DIRECTORY: "" }),
-    });
-    const held = holdSockets([node.socket]);
-    t.after(() => held.close());
-    node.held = held;
-    const beganMs = performance.now();
-    await node.launch();
-    assert.equal((await node.stats()).state, "joining");
-    assert(performance.now() - beganMs >= limits.startHoldMs);
-  });
-}
+test("a lone node with a disk lets Node apps wait at the held socket, but not forever", async (t) => {
+  const disks = await DiskSite.open();
+  t.after(() => disks.close());
+  const node = disks.add("a", { SESSIONCAST_GOSSIP_NODES_MIN: "2" });
+  const held = holdSockets([node.socket]);
+  t.after(() => held.close());
+  node.held = held;
+  const beganMs = performance.now();
+  await node.launch();
+  assert.equal((await node.stats()).state, "joining");
+  assert(performance.now() - beganMs >= limits.startHoldMs);
+});
