@@ -1,6 +1,6 @@
 /** "Log out everywhere" and a user's list of sessions, on nodes that do not hold all sessions. */
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
+import { mock, type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/koa.ts";
 import { askPage } from "../../../../src/cli/operator-requests.ts";
 import { connect } from "../../../../src/client/connect.ts";
@@ -21,6 +21,10 @@ import { VirtualCluster, type VirtualNode } from "../../../support/virtual-clust
 
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 const all = { ack: "all" } as const;
+const timeoutMs = 60_000;
+
+// The clients' timers would measure the speed of the host. `run` limits a call in virtual time.
+mock.timers.enable({ apis: ["setTimeout"] });
 
 function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
   const cluster = new VirtualCluster({ seed: 2, nodes: each.length, each });
@@ -33,7 +37,7 @@ function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
 function clientsOf(t: TestContext, cluster: VirtualCluster) {
   async function clientOf(node: VirtualNode, path = socketPathFor(t)) {
     const server = await startServer({ path, service: virtualService(cluster, node) });
-    const client = await connect({ socket: path, timeoutMs: 60_000 });
+    const client = await connect({ socket: path, timeoutMs });
     t.after(() => client.close().then(() => server.close()));
     return client;
   }
@@ -43,7 +47,10 @@ function clientsOf(t: TestContext, cluster: VirtualCluster) {
       isOver = true;
     };
     call.then(end, end);
-    while (!isOver) await new Promise(setImmediate).then(() => cluster.advance(1));
+    for (let waitedMs = 0; !isOver; waitedMs++) {
+      assert.ok(waitedMs < timeoutMs, "the call has not ended");
+      await new Promise(setImmediate).then(() => cluster.advance(1));
+    }
     return call;
   }
   async function logIn(node: VirtualNode, owner: string, ids: readonly string[]) {
