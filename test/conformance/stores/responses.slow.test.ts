@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
-import type { RequestListener } from "node:http";
+import type { RequestListener, ServerResponse } from "node:http";
 import { createRequire } from "node:module";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
@@ -273,7 +273,7 @@ test("Koa", (t) => {
     const app = Object.assign(new Koa({ keys: [secret] }), { silent: true });
     app.use(koaSession({ store: client ? new KoaStore({ client }) : plain }, app));
     app.use((ctx) =>
-      play(ctx.res, {
+      play(ctx.res as ServerResponse, {
         change: () => change(ctx.session),
         save: () => ctx.session?.manuallyCommit(),
         regenerate: () => ctx.session?.regenerate(),

@@ -253,6 +253,14 @@ export const unwrappedFastifies = [
   fastifyWith("@fastify/session 11.1 without the wrapper", oldPlugin, false),
 ];
 
+// koa-session does not declare the property that it adds to the context.
+declare module "koa" {
+  interface DefaultContext {
+    // biome-ignore lint/suspicious/noExplicitAny: each test keeps other values
+    session: any;
+  }
+}
+
 function koaAccess(ctx: Koa.Context): SessionAccess {
   const session = () => ctx.session as { save(): Promise<void>; regenerate(): Promise<void> };
   return {
