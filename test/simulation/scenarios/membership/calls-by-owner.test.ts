@@ -1,6 +1,6 @@
 /** "Log out everywhere" and a user's list of sessions, on nodes that do not hold all sessions. */
 import assert from "node:assert/strict";
-import { mock, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/koa.ts";
 import { askPage } from "../../../../src/cli/operator-requests.ts";
 import { connect } from "../../../../src/client/connect.ts";
@@ -23,9 +23,6 @@ const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 const all = { ack: "all" } as const;
 const timeoutMs = 60_000;
 
-// The clients' timers would measure the speed of the host. `run` limits a call in virtual time.
-mock.timers.enable({ apis: ["setTimeout"] });
-
 function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
   const cluster = new VirtualCluster({ seed: 2, nodes: each.length, each });
   cluster.startAll();
@@ -35,6 +32,9 @@ function site(t: TestContext, each: readonly Partial<ReplicaOptions>[]) {
 
 /** Real clients of virtual nodes. Virtual time passes while a call is under way. */
 function clientsOf(t: TestContext, cluster: VirtualCluster) {
+  // The clients' timers would measure the speed of the host. `run` limits a call in virtual time.
+  t.mock.timers.reset();
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   async function clientOf(node: VirtualNode, path = socketPathFor(t)) {
     const server = await startServer({ path, service: virtualService(cluster, node) });
     const client = await connect({ socket: path, timeoutMs });
@@ -417,6 +417,8 @@ function logoutPartsOf(cluster: VirtualCluster, node: VirtualNode) {
 test("logout --all names a member that peers list and that the node has not met", async (t) => {
   const { cluster, started } = await unmetSite(t);
   assert.ok(cluster.advanceUntil(() => started.replica.state === "ready", 10_000));
+  // A participant begins the logout by a real timer.
+  t.mock.timers.reset();
   logoutPartsOf(cluster, cluster.node(1));
   const logOutAll = clusterLogouts(logoutPartsOf(cluster, started));
   let report = await logOutAll(0);
