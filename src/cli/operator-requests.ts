@@ -4,11 +4,9 @@ import { Connection, type Encode } from "../client/connection.ts";
 import type { ListOptions } from "../client/options.ts";
 import { listRequest } from "../client/request-arguments.ts";
 import type { ArgumentOf, CallName, ReportOf } from "../daemon/operator-calls.ts";
-import { refusals } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeListReply } from "../local/protocol/reply-codec.ts";
 import { encodeCall, encodeList } from "../local/protocol/request-encoder.ts";
-import { encodeSeparateCall } from "../local/protocol/separate-calls.ts";
 
 export type Story = ReportOf<"why">;
 export type Survey = ReportOf<"survey">;
@@ -67,16 +65,7 @@ async function call<Name extends CallName>(
   const json = JSON.stringify(argument) ?? "";
   const encode: Encode = (writer, requestId) => encodeCall(writer, requestId, { name, json });
   const decode = (reader: MsgpackReader) => (reader.nil() ? undefined : decodeReport(reader));
-  const report = await connection.request(encode, decode).catch((error: Error) => {
-    // Other refusals have the same code, so only the text tells this one.
-    const [, verbUnknown] = refusals.verbUnknown;
-    if (error.message !== verbUnknown) throw error;
-    return connection.request(
-      (writer, id) => encodeSeparateCall(writer, id, name, argument),
-      decode,
-    );
-  });
-  return report as ReportOf<Name>;
+  return (await connection.request(encode, decode)) as ReportOf<Name>;
 }
 
 async function withConnection<T>(

@@ -27,7 +27,7 @@ import type { PlainVerb } from "../local/protocol/requests.ts";
 import { requestAtomically, requestLikePlain } from "./atomic-request.ts";
 import { type Channel, openChannel, shareChannel } from "./channel.ts";
 import { Connection, type ConnectionEvent, type Encode, flatRequest } from "./connection.ts";
-import { closedError, malformedReply, SessioncastError } from "./errors.ts";
+import { closedError, malformedReply } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import type { NearCache, NearCacheStats } from "./near-cache.ts";
@@ -73,13 +73,7 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import {
-  canUpdate,
-  ofLogins,
-  onlyUnprefixed,
-  sharesConnection,
-  withKinds,
-} from "./store-switches.ts";
+import { ofLogins, onlyUnprefixed, sharesConnection, withKinds } from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { traced } from "./tracing.ts";
 import { unpackReport, withLargest } from "./values.ts";
@@ -115,7 +109,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#channel = open(options, this.#timeoutMs, this.#tell);
     this.#connection = this.#channel.connection;
     this.#near = this.#channel.near;
-    Object.defineProperty(this, canUpdate, { get: () => this.#connection.hasUpdate });
   }
 
   /** The near cache's statistics, or undefined if the client has no near cache. */
@@ -181,8 +174,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Changes some attributes of a session and leaves the others. */
   async patch(id: string, changes: PatchOptions): Promise<WriteResult> {
     const patch = patchRequest(id, changes, this.#timeoutMs);
-    const written = this.#write("patch", [id], encodePatch, patch, patch.set);
-    return patch.touch === false ? this.#ofNewSidecar("touch: false", written) : written;
+    return this.#write("patch", [id], encodePatch, patch, patch.set);
   }
 
   /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
@@ -324,9 +316,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
         (reader) => decodeListReply(reader, request),
       ),
     );
-    const { cursor, ...page } = await (isOfLogins
-      ? this.#ofNewSidecar("listLogins", reply)
-      : reply);
+    const { cursor, ...page } = await reply;
     const sessions = page.sessions.map(({ expiresAtMs, ...listed }) => ({
       ...listed,
       expiresAt: expiresAtMs === 0 ? undefined : expiresAtMs,
@@ -387,15 +377,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       process.nextTick(resolve);
     });
     return this.#closing;
-  }
-
-  /** A sidecar of 0.11.0 refuses what it does not know, but names neither the call nor the remedy. */
-  #ofNewSidecar<T>(what: string, reply: Promise<T>): Promise<T> {
-    return reply.catch((error: SessioncastError) => {
-      if (this.#connection.hasUpdate || !/_(?:INVALID|PROTOCOL)$/.test(error.code)) throw error;
-      const message = `the sidecar is of 0.11.0, which lacks ${what}: upgrade the sidecar`;
-      throw new SessioncastError("SESSIONCAST_PROTOCOL", message, { cause: error });
-    });
   }
 
   #ask<T>(operation: string, verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {

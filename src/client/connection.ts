@@ -5,12 +5,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import {
-  lateTouchFeature,
-  operatorFeature,
-  updateFeature,
-  Verb,
-} from "../local/protocol/messages.ts";
+import { operatorFeature, updateFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -116,8 +111,6 @@ export class Connection {
   readonly #postponed: (() => void)[] = [];
   /** Until then, a socket that accepts but does not greet is assumed to be held for a restart. */
   #restartUntilMs = 0;
-  /** Whether the sidecar has the option `update`. Before the first greeting it is assumed. */
-  hasUpdate = true;
   #link: Link | undefined;
   /** Set while requests fail at once; see `failsFast`. */
   #stallError: (() => SessioncastError) | undefined;
@@ -496,7 +489,6 @@ export class Connection {
       this.#fail(link, () => mismatch);
       return;
     }
-    this.hasUpdate = features.includes(updateFeature);
     if (this.#options.isOperator && features.includes(operatorFeature)) {
       // This precedes the requests that wait. Its reply is ignored, like that to tracking.
       const writer = new MsgpackWriter();
@@ -589,10 +581,10 @@ function socketOption(socket: string | undefined): string | undefined {
   throw invalid(`${name} is ${showValue(path)}, which ${fault}: write the whole path as it is`);
 }
 
-/** A sidecar before 0.11.0 has the same version of the protocol, but lacks verbs and fields of `stats`. */
+/** A sidecar before 0.12.0 has the same version of the protocol, but lacks verbs and options. */
 function tooOldError(features: readonly unknown[]): SessioncastError | undefined {
-  if (features.includes(lateTouchFeature)) return undefined;
+  if (features.includes(updateFeature)) return undefined;
   const message =
-    "the sidecar is older than 0.11.0, and so too old for this client: upgrade the sidecar";
+    "the sidecar is older than 0.12.0, and so too old for this client: upgrade the sidecar";
   return new SessioncastError("SESSIONCAST_PROTOCOL", message);
 }

@@ -15,11 +15,8 @@ export const withKinds = Symbol.for("sessioncast.withKinds");
 /** With this option, `list` by owner searches as `destroyAll` does, and adds `startedAtMs` and `complete`. */
 export const ofLogins = Symbol.for("sessioncast.ofLogins");
 
-/** This option of `set` is an `Update` of the local protocol. Pass it only if the client `canUpdate`. */
+/** This option of `set` is an `Update` of the local protocol. */
 export const asUpdate = Symbol.for("sessioncast.asUpdate");
-
-/** This property of a client is true unless its sidecar, or the client itself, is of 0.11.0. */
-export const canUpdate = Symbol.for("sessioncast.canUpdate");
 
 /** With this argument, `count` covers the stores without a prefix. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");

@@ -92,8 +92,6 @@ export class Dispatch {
       case Tag.confirm:
         streamOf(peer).sync.confirmAsked(frame.last, monotonicMs);
         return;
-      case Tag.confirmed:
-        return;
       case Tag.publish:
       case Tag.published:
         if (frame.boot === to.boot) to.messages.receive(peer, frame, monotonicMs);

@@ -5,7 +5,6 @@ import { Topic } from "../core/messages/questions.ts";
 import { isLeftOut } from "../core/peer-view.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
-import { longListsFeature } from "../protocol/features.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import { backingService } from "./storage/backing-service.ts";
 
@@ -81,7 +80,6 @@ export function sessionService(
     patch: (id, set, unset, terms) =>
       written(replica.sessions.patch(id, set, unset, clock.now(), terms)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
-    touchLate: (id, agoMs) => written(replica.sessions.touchLate(id, agoMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
@@ -168,7 +166,6 @@ export function keyService(
     isRoomy: () => store.canRefill,
     isCache: backing !== undefined,
     mayBeBehind,
-    longLists: () => replica.membership.supportOf(longListsFeature),
   };
 }
 

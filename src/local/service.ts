@@ -18,7 +18,6 @@ import type { Discard, Edit, Held } from "../core/commands/key-commands.ts";
 import type { Condition } from "../core/commands/writer.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
-import type { Support } from "../core/membership/membership.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { OwnerOutcome, OwnerQuery } from "../core/reads/owner-search.ts";
@@ -105,8 +104,6 @@ export interface SessionService {
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;
-  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
-  touchLate(id: string, agoMs: number): WriteOutcome;
   destroy(id: string, ending?: Ending): WriteOutcome;
   /**
    * Moves a live session to a new id, and destroys the old one. Refused with `exists` while the new
@@ -244,8 +241,6 @@ export interface KeyService {
   /** Whether there is a backing store, so that this is true of every id that was not read. */
   readonly isCache: boolean;
   mayBeBehind(): boolean;
-  /** Whether the members read lists beyond `redisListItemsMaxOfLastRelease`. */
-  longLists(): Support;
 }
 
 /** The right to run one conditional command, which no other node has for the same sessions. */

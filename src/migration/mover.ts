@@ -1,5 +1,4 @@
 /** Merges batches of keys into the target, in such a way that the run may end at any moment. */
-import { redisLimits } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import {
   type Change,
@@ -284,8 +283,6 @@ function transactionsOf(found: readonly Found[]): Found[][] {
 
 /** A sidecar takes a large value only for a key that it knows as a session, which its settings decide. */
 function mayBeRefused(content: Content | undefined): boolean {
-  if (content?.type === "list")
-    return content.items.size > redisLimits.redisListItemsMaxOfLastRelease;
   let bytes = 0;
   for (const [name, value] of content?.items ?? []) bytes += name.length + value.length;
   return bytes > limits.migrationAcceptedBytesMax;

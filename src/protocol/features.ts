@@ -7,11 +7,8 @@ import { type Chunk, paddingTransfer, Tag } from "./frames.ts";
  */
 const ownFeatures = 0xfff;
 
-/** A node without it reads only the start of a long list, and would save the list without the rest. */
-export const longListsFeature = 0x800;
-
 /** The last release has all of these, so a node has no fallback for a peer that lacks one. */
-const requiredFeatures = 0x7ff;
+const requiredFeatures = 0xfff;
 
 /** Whether a peer with these features is too old to share a cluster with this node. */
 export function isTooOld(features: number): boolean {

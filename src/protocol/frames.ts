@@ -23,7 +23,6 @@ export const Tag = {
   found: 15,
   absent: 16,
   confirm: 17,
-  confirmed: 18,
   copies: 19,
   evicted: 20,
   leaves: 21,
@@ -291,15 +290,6 @@ export interface Confirm {
 }
 
 /**
- * A node of 0.11.0 may answer a CONFIRM with this frame until it has the sender's features. The sender
- * ignores the frame, and repeats its CONFIRM.
- */
-export interface Confirmed {
-  readonly tag: typeof Tag.confirmed;
-  readonly bytes: Uint8Array;
-}
-
-/**
  * "Your multicast does not reach me." The receiver then sends unicast copies for `leaseMs`; 0
  * cancels them. A receiver in unicast mode also asks for copies in return.
  */
@@ -559,7 +549,6 @@ export type Frame =
   | Absent
   | Evicted
   | Confirm
-  | Confirmed
   | Publish
   | Published
   | Leaves;

@@ -178,7 +178,6 @@ const bodies: { readonly [Each in Frame as Each["tag"]]: Layout<Omit<Each, "tag"
     },
     ({ first, last }) => first > 0 && first <= last,
   ),
-  [Tag.confirmed]: struct({ bytes: rest }),
   [Tag.copies]: struct({ leaseMs: u32 }),
   [Tag.evicted]: struct({ nonce: u32 }),
   [Tag.leaves]: struct({

@@ -155,7 +155,6 @@ test("frame tags never change", () => {
     ["found", 15],
     ["absent", 16],
     ["confirm", 17],
-    ["confirmed", 18],
     ["copies", 19],
     ["evicted", 20],
     ["leaves", 21],

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../src/client/client.ts";
 import { SessioncastError } from "../../src/client/errors.ts";
-import { lateTouchFeature } from "../../src/local/protocol/messages.ts";
+import { updateFeature } from "../../src/local/protocol/messages.ts";
 import { encodeReportReply } from "../../src/local/protocol/reply-codec.ts";
 import { clientVersions } from "../../src/local/protocol/versions.ts";
 import { replyFrames } from "./client-targets.ts";
@@ -15,7 +15,7 @@ import { written } from "./server-targets.ts";
 import type { Features, FuzzTarget } from "./target.ts";
 
 const protocol = clientVersions.highest;
-const features = [lateTouchFeature];
+const features = [updateFeature];
 const hello = { protocol, version: "0", node: "n", cluster: "c", state: "ready", pid: 1, features };
 const greeting = written((writer) => encodeReportReply(writer, 1, hello));
 

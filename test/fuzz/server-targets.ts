@@ -144,22 +144,6 @@ export const requests: readonly Write[] = [
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
 
-/** Only other clients send this verb, so the source has no encoder for it. */
-function encodeTouchLate(
-  writer: MsgpackWriter,
-  requestId: number,
-  id: string,
-  agoMs: number,
-): void {
-  const body = writer.beginFrame();
-  writer.arrayHeader(4);
-  writer.number(requestId);
-  writer.number(Verb.touchLate);
-  writer.text(id);
-  writer.number(agoMs);
-  writer.endFrame(body);
-}
-
 function asPacked(values: readonly NamedValue[]) {
   return values
     .filter(({ name }) => name !== ownerName)
@@ -195,11 +179,8 @@ function rewrite(request: Request): Write {
       const packed = { ...request, set: asPacked(request.set), unset, owner };
       return (writer) => encodePatch(writer, requestId, packed);
     }
-    case Verb.touch: {
-      const { id, agoMs } = request;
-      if (agoMs !== undefined) return (writer) => encodeTouchLate(writer, requestId, id, agoMs);
+    case Verb.touch:
       return (writer) => encodeTouch(writer, requestId, request);
-    }
     case Verb.destroy:
       return (writer) => encodeDestroy(writer, requestId, request);
     case Verb.rotate:

@@ -17,6 +17,7 @@ export const releases: readonly Release[] = [
   { version: "0.9.0", commit: "3241d98d" },
   { version: "0.10.0", commit: "0f76e6c9" },
   { version: "0.11.0", commit: "bc16a3e4" },
+  { version: "0.12.0", commit: "ddabab16" },
 ];
 
 /** Returns the release of this version and all later ones. */

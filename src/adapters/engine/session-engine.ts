@@ -40,7 +40,6 @@ import { Snapshot, unknownOwner } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { TrackedBaseline } from "./tracked-baseline.ts";
 import { Turns } from "./turns.ts";
-import { updatesAtOnce } from "./update.ts";
 
 /** `lost` means that the sidecar was unavailable, and `onUnavailable` lets the request continue. */
 export type Loaded = Session | "none" | "lost";
@@ -256,9 +255,8 @@ export class SessionEngine {
     if (this.sessions.mark !== undefined) attributes.set(storeMarkName, this.sessions.mark);
     wanted.inheritance?.record(id, attributes);
     const { saving } = baseline;
-    // A creation takes several requests, and so does a save of an imported session or on an older sidecar.
-    const isExclusive =
-      state === "absent" || !baseline.snapshot.isMergeable || !updatesAtOnce(this.client);
+    // A creation takes several requests, and so does a save of an imported session.
+    const isExclusive = state === "absent" || !baseline.snapshot.isMergeable;
     const limited = this.maxLifetime?.limitSave(baseline, wanted) ?? wanted;
     const write = () => this.#writes.save(baseline, limited);
     const saved = this.#write(id, () => this.#turns.take(id, isExclusive, write), "dropped");

@@ -82,14 +82,10 @@ function amountOf({ sessions, otherKeys }: Pick<LogoutReport, "sessions" | "othe
 }
 
 function* adviceOn(report: Omit<LogoutReport, "job" | "isOver">): Generator<string> {
-  const { unreachable, outdated, unfinished, isStoreMissed } = report;
+  const { unreachable, unfinished, isStoreMissed } = report;
   if (unreachable.length > 0) {
     yield `Unreachable: ${unreachable.join(", ")}. Repeat the command as soon as every node is back ` +
       "and ready. A server that never returns needs no repeat";
-  }
-  if (outdated.length > 0) {
-    yield `On an older release: ${outdated.join(", ")}. There a session can outlive the command, by a ` +
-      "running request or on a failed disk. Repeat the command when every node is upgraded";
   }
   if (unfinished.length > 0) {
     yield `Not finished: ${unfinished.join(", ")}. Repeat the command when every node is ready, and sessioncast doctor reports no problem with a disk`;

@@ -29,13 +29,7 @@ import {
   type RenewalParts,
 } from "../renewals/classify.ts";
 import { returnedMark } from "../store/eviction/returning.ts";
-import {
-  deadlinesOf,
-  endsTooEarly,
-  expiresAtMs,
-  isBefore,
-  isVisible,
-} from "../store/expiry/lifetime.ts";
+import { deadlinesOf, expiresAtMs, isBefore, isVisible } from "../store/expiry/lifetime.ts";
 import type { OlderCopies } from "../store/expiry/older-copies.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -251,23 +245,6 @@ export class Sessions {
     const record = this.#visible(id, now.wallMs);
     if (record === undefined) return nothingWritten;
     return this.#touch(record, idleMs, this.#writer.stamp(now.wallMs), now);
-  }
-
-  /** Counts the idle timeout from a use that was `agoMs` ago, unless a later one is known. */
-  touchLate(id: string, agoMs: number, { wallMs }: Now): WriteOutcome {
-    const record = this.#visible(id, wallMs);
-    if (record === undefined) return nothingWritten;
-    const { renewals } = this.#parts;
-    const [stamp, usedMs] = [this.#writer.stamp(wallMs), wallMs - agoMs];
-    const next = nextExpiry(record, undefined, stamp, usedMs);
-    const held = renewals.of(record)?.expiry ?? record.expiry;
-    if (next === undefined || !endsTooEarly(held, next)) return onlyUsed;
-    // The renewal is stamped as of the use, so it loses against one that a peer has deferred since.
-    if (!renewals.extend(record, next, usedMs)) {
-      return this.#writer.write(touchOf(id, next), wallMs, stamp, record);
-    }
-    this.#noteUse(record, next, usedMs);
-    return onlyUsed;
   }
 
   /**

@@ -31,9 +31,6 @@ export interface MembershipOptions extends EvidenceOptions {
   readonly readySeeds?: readonly string[];
 }
 
-/** Whether all known members have a feature, one lacks it, or one has not told this node. */
-export type Support = "all" | "lacking" | "unknown";
-
 /** Wires together the peer table, discovery, failure detection and path probing. */
 export class Membership {
   readonly peers: PeerTable;
@@ -65,21 +62,6 @@ export class Membership {
     this.roster = new Roster({ peers, greeter, seeds });
     this.gossip = new MemberGossip({ ...parts, greeter, discovery: this.discovery });
     this.evidence = new Evidence(peers, this.discovery, options);
-  }
-
-  /** A member that is down or has left counts too, since it may return as it was. */
-  supportOf(feature: number): Support {
-    const { peers, discovery, roster } = this;
-    const formerTags = new Set(
-      peers.up().flatMap(({ formerRuns = [] }) => formerRuns.map(({ tag }) => tag)),
-    );
-    const mayReturn = (peer: Peer) =>
-      peer.wasUp && !peer.replaced && !discovery.isRetired(peer) && !formerTags.has(peer.tag);
-    const met = peers.all().filter((peer) => peer.state === "up" || mayReturn(peer));
-    const unmet = discovery.missed().filter(({ boot }) => !peers.get(boot)?.wasUp);
-    const all = [...met.map(({ features }) => features), ...roster.featuresOfAway()];
-    if (all.some((features) => features !== undefined && !(features & feature))) return "lacking";
-    return unmet.length > 0 || all.includes(undefined) ? "unknown" : "all";
   }
 
   /** Returns the sender, or undefined for a duplicate or stale datagram or a full peer table. */

@@ -22,8 +22,6 @@ export interface KnownMember {
 
 interface Entry {
   member: KnownMember;
-  /** Undefined for a member that this run has not met. */
-  readonly features?: number | undefined;
   greetMs: number;
   pauseMs: number;
 }
@@ -76,15 +74,6 @@ export class Roster {
     );
   }
 
-  /** The features of each member that is away, for as long as the peer table would keep one that is down. */
-  featuresOfAway(): (number | undefined)[] {
-    this.#review();
-    const sinceMs = this.#wallMs - limits.peerForgetMs;
-    return [...this.#entries.values()]
-      .filter(({ member: { goneMs } }) => goneMs !== undefined && goneMs > sinceMs)
-      .map(({ features }) => features);
-  }
-
   tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
@@ -133,16 +122,10 @@ export class Roster {
     }
     away.sort((left, right) => (right.goneMs ?? 0) - (left.goneMs ?? 0));
     for (const { address } of away.slice(limits.rosterAwayMax)) this.#entries.delete(address);
-    for (const { name, address, tag, phase, listedAddress, features } of up) {
+    for (const { name, address, tag, phase, listedAddress } of up) {
       const member = { name, address, tag, isLeftRunning: phase !== "leaving" };
       if (address === listedAddress || seeds.listed.has(address)) this.#entries.delete(address);
-      else
-        this.#entries.set(address, {
-          member,
-          features,
-          greetMs: notGreeted,
-          pauseMs: limits.greetMsMax,
-        });
+      else this.#entries.set(address, { member, greetMs: notGreeted, pauseMs: limits.greetMsMax });
     }
   }
 }

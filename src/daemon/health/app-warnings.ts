@@ -61,8 +61,7 @@ export function watchApps(
   warnings.watch(look);
   answerPeers(driver, Topic.warnings, () => {
     const present = look(driver.now().monotonicMs).map(({ about, ...told }) => told);
-    // A node of 0.11.0 discards an answer without `doubted`.
-    return { ...({ node, warnings: present, settings } satisfies AppWarnings), doubted: [] };
+    return { node, warnings: present, settings } satisfies AppWarnings;
   });
   return async () => [...(await askPeers(driver, Topic.warnings, undefined, isAnswer)).values()];
 }

@@ -14,8 +14,6 @@ import { isNodeState, type NodeState, type Order, type Participant } from "./par
 /** The names of the nodes that may still have sessions, by the reason. */
 export interface Missed {
   readonly unreachable: readonly string[];
-  /** They run 0.11.0, which does not keep all promises of the command. */
-  readonly outdated: readonly string[];
   /** They answer, but are joining, have heard of the cutoff too late, or have a disk that fails. */
   readonly unfinished: readonly string[];
 }
@@ -29,6 +27,8 @@ export interface LogoutReport extends Readonly<Ended>, Missed {
   readonly isStoreMissed: boolean;
   /** Whether every node has evicted sessions. Those have no tombstones, and a stopped server may have them. */
   readonly hasEvicted: boolean;
+  /** It is always empty, and stays because it is a documented field of `--json`. */
+  readonly outdated: readonly string[];
   readonly complete: boolean;
 }
 
@@ -81,7 +81,7 @@ class ClusterLogout {
     const states = [...this.#states.values()];
     const sumOf = (name: keyof Ended) =>
       states.reduce((sum, state) => sum + state[name], this.#earlier[name]);
-    const missed = this.#missed ?? { unreachable: [], outdated: [], unfinished: [] };
+    const missed = this.#missed ?? { unreachable: [], unfinished: [] };
     const isOver = this.#missed !== undefined;
     const isStoreMissed =
       states.some(({ hasStore }) => hasStore) && !states.some(({ store }) => store === "done");
@@ -92,6 +92,7 @@ class ClusterLogout {
       otherKeys: sumOf("otherKeys"),
       nodes: states.filter(({ memory }) => memory === "done").length,
       ...missed,
+      outdated: [],
       isStoreMissed,
       hasEvicted: this.#hasEvicted(),
       complete: isOver && !isStoreMissed && Object.values(missed).flat().length === 0,
@@ -132,8 +133,7 @@ class ClusterLogout {
     const walker = walked.find((boot) => this.#states.get(boot)?.hasStore);
     if (walker !== undefined) await this.#letWalk(walker, "store");
     for (const boot of walked) {
-      const { disk = "done" } = this.#states.get(boot) ?? {};
-      if (disk !== "done") await this.#letWalk(boot, "disk");
+      if (this.#states.get(boot)?.disk !== "done") await this.#letWalk(boot, "disk");
     }
   }
 
@@ -202,16 +202,15 @@ class ClusterLogout {
     // A listed address that has not answered may be a server that was cut off before this one started.
     const unnamed = discovery.unanswered().filter((address) => !named.has(address));
     const unreachable = new Set([...members.map(({ name }) => name), ...unnamed]);
-    const [outdated, unfinished]: [string[], string[]] = [[], []];
+    const unfinished: string[] = [];
     for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
     for (const [boot, name] of this.#names) {
       const state = this.#states.get(boot);
-      if (state !== undefined && state.disk === undefined) outdated.push(name);
-      else if (state?.memory === "done" && state.disk === "done" && !state.isLate) continue;
-      else if (state !== undefined && this.#isUp(boot)) unfinished.push(name);
+      if (state?.memory === "done" && state.disk === "done" && !state.isLate) continue;
+      if (state !== undefined && this.#isUp(boot)) unfinished.push(name);
       else unreachable.add(name);
     }
     if (this.#hasEvicted()) for (const name of this.#stopped()) unreachable.add(name);
-    return { unreachable: [...unreachable], outdated, unfinished };
+    return { unreachable: [...unreachable], unfinished };
   }
 }

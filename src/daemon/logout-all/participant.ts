@@ -22,8 +22,7 @@ export const isNodeState = objectWith({
   otherKeys: isCount,
   memory: isWalkState,
   store: isWalkState,
-  /** A node of 0.11.0 reports neither this nor `isLate`. */
-  disk: optional(isWalkState),
+  disk: isWalkState,
   isLate: optional(isBoolean),
   steps: isCount,
   hasStore: isBoolean,

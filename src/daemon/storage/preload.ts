@@ -80,7 +80,7 @@ export class Preload {
     this.#driver = driver;
     this.#node = node;
     this.#tombstonesMax = tombstonesMax;
-    // A job's name is only compared, so the question need not be JSON. That of 0.11.0 is not.
+    // A job's name is only compared, so the question need not be JSON.
     driver.replica.messages.questions.answerWith(Topic.preload, (question) => {
       const name = Buffer.from(question).toString("latin1");
       if (name !== "") this.#advance(name, true);

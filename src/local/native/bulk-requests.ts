@@ -196,17 +196,17 @@ export class BulkRequests {
   }
 
   count({ requestId, verb }: ServiceRequest, caller: Caller): void {
-    const [isNative, isUnprefixed] = [verb === Verb.countNative, verb === Verb.countUnprefixed];
+    const isUnprefixed = verb === Verb.countUnprefixed;
     const { backing } = this.#service;
     const write = (count: number) => encodeReply(this.#writer, requestId, count);
     if (backing === undefined)
-      write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count(isNative));
+      write(isUnprefixed ? this.#service.countUnprefixed() : this.#service.count());
     else {
       const done = this.#afterScan(requestId, caller, write);
       const isCounted = ({ record }: Held) => {
         const origin = originOf(record);
         if (isUnprefixed) return origin === Origin.unprefixedStore;
-        return origin !== Origin.import && !(isNative && origin === Origin.redisClient);
+        return origin !== Origin.import;
       };
       countStored(
         backing,

@@ -203,7 +203,6 @@ export class RequestHandler {
         this.#bulk.list(request, caller);
         break;
       case Verb.count:
-      case Verb.countNative:
       case Verb.countUnprefixed:
         this.#bulk.count(request, caller);
         break;
@@ -401,7 +400,6 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.patch:
       return service.patch(id, request.set, request.unset, request);
     case Verb.touch:
-      if (request.agoMs !== undefined) return service.touchLate(id, request.agoMs);
       return service.touch(id, request.idleMs);
     case Verb.destroy:
       return service.destroy(id, { isConfirmed: request.ack?.peers === "all" });

@@ -132,7 +132,7 @@ export function isPlain(request: ServiceRequest): request is PlainRequest {
 }
 
 function isCount({ verb }: ServiceRequest): boolean {
-  return verb === Verb.count || verb === Verb.countNative || verb === Verb.countUnprefixed;
+  return verb === Verb.count || verb === Verb.countUnprefixed;
 }
 
 function needOf(request: PlainRequest): Need {

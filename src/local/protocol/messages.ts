@@ -6,7 +6,7 @@ import { limits } from "./limits.ts";
  * `[requestId, 0, result]` or `[requestId, 1, code, message]`; a watch goes on with
  * `[requestId, 2, events]`. PROTOCOL.md has all of it.
  *
- * The numbers are the protocol: only append, never renumber or reuse.
+ * The numbers are the protocol: only append, never renumber or reuse. Those that are missing have been used.
  */
 export const Verb = {
   hello: 1,
@@ -34,9 +34,7 @@ export const Verb = {
   extendLock: 24,
   listWithOwners: 27,
   listWithKinds: 30,
-  countNative: 31,
   countUnprefixed: 32,
-  touchLate: 33,
   operator: 34,
   call: 37,
   listLogins: 38,
@@ -68,13 +66,13 @@ export const Option = {
 /** Clients may look for this among the `features` of hello before they use `ackAll` or atomic requests. */
 export const consistencyFeature = "consistency";
 
-/** The same for the verb `touchLate`. */
-export const lateTouchFeature = "lateTouch";
-
 /** The same for the option `update`. */
 export const updateFeature = "update";
 
-/** The same for the verb `operator`. */
+/** It stands for nothing, but a client of the last release refuses a sidecar without it. */
+export const lateTouchFeature = "lateTouch";
+
+/** This feature says that the socket serves the verb `operator`. */
 export const operatorFeature = "operator";
 
 /** The client library begins the ids of its locks with this. */
@@ -108,7 +106,10 @@ export const refusals = {
   malformedFrame: [ErrorCode.protocol, "the frame is not a well-formed request"],
   helloMissing: [ErrorCode.protocol, "the first request of a connection must be hello"],
   versionUnknown: [ErrorCode.protocol, "client and sidecar have no version in common"],
-  verbUnknown: [ErrorCode.protocol, "this sidecar does not support the verb of the request"],
+  verbUnknown: [
+    ErrorCode.protocol,
+    "this sidecar does not support the request: if the client and the sidecar are over one release apart, upgrade the older one",
+  ],
   callUnknown: [
     ErrorCode.protocol,
     "this sidecar knows no call with this name and argument: upgrade the older of the sidecar and the command",

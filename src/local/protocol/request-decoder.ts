@@ -13,7 +13,6 @@ import {
   isWithin,
 } from "./request-rules.ts";
 import { type BadRequest, type PlainVerb, plainVerbs, type Request } from "./requests.ts";
-import { decodeSeparateCall } from "./separate-calls.ts";
 import { withAckAll, withOptions } from "./write-options.ts";
 
 type Decoded = Request | RefusalReason;
@@ -56,7 +55,6 @@ const argumentCounts: { readonly [verb: number]: readonly number[] } = {
   [Verb.extendLock]: [3],
   [Verb.listWithOwners]: [3, 4],
   [Verb.listWithKinds]: [3, 4],
-  [Verb.touchLate]: [2],
   [Verb.call]: [2],
   [Verb.listLogins]: [4],
 };
@@ -70,7 +68,7 @@ function decodeArguments(
   const counts = argumentCounts[verb];
   if (counts === undefined) {
     if (isPlainVerb(verb)) return count === 0 ? { requestId, verb } : "malformedFrame";
-    return decodeSeparateCall(reader, requestId, verb, count) ?? "verbUnknown";
+    return "verbUnknown";
   }
   const hasMore = count !== counts[0];
   if (hasMore && count !== counts[1]) return "malformedFrame";
@@ -158,11 +156,6 @@ function decodeAddressed(
       const idleMs = readOptional(reader);
       if (!isDuration(idleMs)) return "numberInvalid";
       return withOptions(reader, hasMore, { requestId, verb, id, idleMs, ack: undefined });
-    }
-    case Verb.touchLate: {
-      const agoMs = reader.number();
-      if (!isDuration(agoMs)) return "numberInvalid";
-      return { requestId, verb: Verb.touch, id, idleMs: undefined, agoMs, ack: undefined };
     }
     case Verb.destroy:
       return withOptions(reader, hasMore, { requestId, verb, id, ack: undefined });

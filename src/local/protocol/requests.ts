@@ -65,8 +65,6 @@ export interface PatchRequest extends Write, PatchTerms {
 export interface TouchRequest extends Write {
   readonly verb: typeof Verb.touch;
   readonly idleMs: number | undefined;
-  /** How long ago the session was used, if the client has sent `touchLate`. */
-  readonly agoMs?: number;
 }
 
 export interface IncrementRequest extends Addressed {
@@ -135,7 +133,6 @@ export type FeedRequest =
 /** The verbs without arguments. */
 export const plainVerbs = [
   Verb.count,
-  Verb.countNative,
   Verb.countUnprefixed,
   Verb.stats,
   Verb.ping,

@@ -125,8 +125,6 @@ export const limits = {
   /** A list is one value, so its items and their headers have to fit one record. Two bytes count them. */
   redisListItemsMax: 65_535,
   redisListBytesMax: 786_432,
-  /** The items that a node without the feature `longLists` reads. */
-  redisListItemsMaxOfLastRelease: 1_024,
   /** How often one command waits for evicted pages, and for indexes. */
   redisPageFetchesMax: 32,
   redisIndexWaitsMax: 8,

@@ -6,12 +6,10 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { RedisStore } from "connect-redis";
 import { createClient } from "redis";
-import { SessioncastStore } from "../../../src/adapters/koa.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 import { fc, tries } from "../../support/generators/seeded-fast-check.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
-import { buildRelease, releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
-import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { previousRelease } from "../../support/releases.ts";
@@ -127,26 +125,4 @@ test(`a call that returned in ${version} does not fail`, {
       assert(returned > 0);
     }
   }
-});
-
-test("a sidecar of 0.11.0 refuses the newer calls with their remedy, and goes on serving", {
-  skip: withoutCommit(previousRelease.commit),
-}, async (t) => {
-  const cluster = await ProcessCluster.open();
-  t.after(() => cluster.close());
-  const { socket } = await Object.assign(cluster.add("old"), {
-    bin: releaseBin(previousRelease.commit),
-  }).start();
-  const store = new SessioncastStore({
-    socket,
-    timeoutMs: 60_000,
-    owner: ({ user }) => user,
-    absoluteMs: "1h",
-  });
-  t.after(() => store.close());
-  await store.set("a", { user: "ada" });
-  const refusal = { code: "SESSIONCAST_PROTOCOL", message: /upgrade the sidecar/ };
-  await assert.rejects(store.listLogins("ada"), refusal);
-  await assert.rejects(store.client.patch("a", { set: { user: "bob" }, touch: false }), refusal);
-  assert.deepEqual(await store.get("a"), { user: "ada" });
 });

@@ -7,7 +7,6 @@ import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
-import { SessioncastStore as WebStore } from "../../../src/adapters/web.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
@@ -177,64 +176,8 @@ describe(`an app of ${version} on a new sidecar, and a new app on one of ${versi
     );
   }
 
-  testGuessesOfOldStores();
   testMixedParts();
 });
-
-function testGuessesOfOldStores(): void {
-  for (const { name, serve } of subjects.filter(({ merges }) => merges)) {
-    test(`${name}: a new store removes an old one's guess on either sidecar, and nobody is logged out`, async (t) => {
-      const [client, jar] = [await newer.client(), new CookieJar()];
-      const user = name.replaceAll(/\W/g, "");
-      const guessed = async () => (await client.list({ owner: user })).sessions.length;
-      const old = await serve(t, { socket: newer.socket, timeoutMs }, adapters);
-      await visit(old, `/login/${user}`, jar);
-      for (const { socket } of [newer, older]) {
-        const site = await serve(t, { socket, timeoutMs });
-        await visit(old, "/put/cart/book", jar);
-        assert.equal(await guessed(), 1);
-        await visit(site, "/put/cart/lamp", jar);
-        assert.equal(await guessed(), 0);
-        assert.deepEqual(await visit(old, "/show", jar), { user, cart: "lamp" });
-      }
-    });
-  }
-
-  test("the next user inherits nothing of a guest whom an old store has logged in", async (t) => {
-    for (const { serve } of subjects.filter(({ name }) => /standard|Router/.test(name))) {
-      const options = { socket: newer.socket, timeoutMs };
-      const [site, old, jar] = [
-        await serve(t, options),
-        await serve(t, options, adapters),
-        new CookieJar(),
-      ];
-      await visit(site, "/put/cart/book", jar);
-      await visit(old, "/login/ada/admin", jar);
-      assert.deepEqual(await visit(site, "/show", jar), {
-        cart: "book",
-        role: "admin",
-        user: "ada",
-      });
-      assert.deepEqual(await visit(site, "/login/bob", jar), { user: "bob" });
-    }
-  });
-
-  test("a login that a new web store has begun goes on after a rollback", async (t) => {
-    const options = { socket: newer.socket, timeoutMs, prefix: "" };
-    const withOwner = { owner: ({ user }: { user?: string }) => user };
-    for (const [first, second, more] of [
-      [{ pending: "ada" }, { user: "ada" }, {}],
-      [{ user: "ada" }, { mfa: true }, withOwner],
-    ] as const) {
-      const [store, jar] = [new WebStore(options), new Map<string, string>()];
-      const old = new adapters.web.SessioncastStore({ client: store.client, prefix: "", ...more });
-      t.after(() => store.client.close());
-      await (await store.open(jar)).login(first);
-      await (await old.open(jar)).login(second);
-      assert.deepEqual({ ...(await old.open(jar)).data }, { ...first, ...second });
-    }
-  });
-}
 
 /** A new store with an old sidecar or client, and the reverse. */
 function testMixedParts(): void {

@@ -9,13 +9,11 @@ import { procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { DiskSite } from "../../support/processes/disk-site.ts";
-import { releaseBin, withoutCommit } from "../../support/processes/old-release.ts";
 import { binPath, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { withoutRedis } from "../../support/redis/redis-process.ts";
 import { RedisSite, type SealedOptions } from "../../support/redis/redis-site.ts";
 import { sortedItems } from "../../support/redis/virtual-redis.ts";
-import { releaseOf } from "../../support/releases.ts";
 import { eventually } from "../../support/until.ts";
 
 const newId = () => randomBytes(16).toString("hex");
@@ -282,29 +280,4 @@ test("without its backing store, it fails and says so", { skip: withoutRedis() }
   const { code, stderr } = await logOutAll(node);
   assert.equal(code, 1);
   assert.match(stderr, /The backing store could not be read or written/);
-});
-
-const { commit } = releaseOf("0.11.0");
-
-test("0.11.0 takes part, is named, and keeps the logouts after a rollback", {
-  skip: withoutCommit(commit),
-}, async (t) => {
-  const old = releaseBin(commit);
-  const { site, first, second } = await openPair(t, { hasDisks: true, bins: [old] });
-  const ids = await logIn(first, 20);
-  await (await site.connect(0)).ask("SET", "cache:home", "old");
-  const { code, stdout, stderr } = await logOutAll(second);
-  assert.equal(code, 1);
-  assert.equal(stdout, "ended 20 sessions and 1 other key on 2 nodes\n");
-  assert.match(stderr, /older release: node-0\. .* Repeat the command when every node is upgraded/);
-  await site.cluster.converged(0);
-  await (await site.connect(0)).ask("SET", "cache:home", "new");
-  assert.deepEqual((await site.settled("GET", "cache:home")).map(String), ["new", "new"]);
-
-  await second.kill();
-  second.bin = old;
-  await second.start();
-  await site.cluster.converged(1);
-  assert.equal((await (await second.client()).set(ids[0] ?? "", {})).applied, false);
-  assert.equal(await countAlive(second, ids), 0);
 });

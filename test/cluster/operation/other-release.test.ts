@@ -58,7 +58,8 @@ for (const asked of ["fresh", "old"]) {
     assert.match((await run("preload")).text, new RegExp(`${asked} has no backing store`));
     assert.match((await run("get gone")).text, /no session/);
     assert.match((await run("config")).text, /sessions\.idleMs/);
-    const ofAll = asked === "old" ? / on 2 nodes / : / on 2 nodes .*may remain.*: old\./;
-    assert.match((await run("logout --all --yes")).text, ofAll);
+    const ofAll = await run("logout --all --yes");
+    assert.match(ofAll.text, / on 2 nodes /);
+    assert.equal(ofAll.code, 0, ofAll.text);
   });
 }

@@ -30,8 +30,8 @@ import { eventually } from "../../support/until.ts";
 
 /** It is too old as a peer and as a sidecar, but its directories have to open. */
 const first = releaseOf("0.1.0");
-/** It has the same features and the same version of the local protocol as this checkout. */
-const lastTooOld = releaseOf("0.10.0");
+/** It has the same versions of both protocols as this checkout. */
+const lastTooOld = releaseOf("0.11.0");
 const skip = withoutCommit(first.commit) || withoutCommit(previousRelease.commit);
 /** Building a release takes long, so only the long tests build others than the last. */
 const ofOlderReleases = { skip: skip || withoutLongTests };
@@ -88,7 +88,6 @@ class Users {
   async #visit(nextClient: () => Client): Promise<void> {
     const user = this.expected.size;
     const id = `user-${user}`;
-    // With atomic calls, a sidecar of 0.11.0 warns `reads_remote` during a slow rolling restart.
     const { stamp } = await nextClient().create(id, { user }, { ack: "all" });
     const client = nextClient();
     assert(await client.get(id, { atLeast: stamp }), `${id} is logged in on the next node`);
@@ -173,7 +172,7 @@ async function allGossip(nodes: readonly SidecarProcess[]): Promise<void> {
 
 for (const [{ version, commit }, message] of [
   [first, /the sidecar speaks version 2 .* version 3: upgrade the sidecar/],
-  [lastTooOld, /the sidecar is older than 0\.11\.0.*: upgrade the sidecar/],
+  [lastTooOld, /the sidecar is older than 0\.12\.0.*: upgrade the sidecar/],
 ] as const) {
   test(
     `the client and the commands refuse a sidecar of ${version}`,
@@ -269,53 +268,6 @@ for (const olderNodes of [1, 2]) {
   });
 }
 
-test(`a list stays short while a known member runs ${previousRelease.version}, also while that is down`, {
-  skip,
-}, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
-  const [older, newer] = ["old", "new"].map((name) =>
-    site.add(name, {
-      SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name),
-      SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s",
-    }),
-  ) as [SidecarProcess, SidecarProcess];
-  const ask = async ({ node }: SidecarProcess, ...command: string[]) => {
-    const client = await RedisClient.connect(socketOf(node));
-    return String(await client.ask(...command).finally(() => client.close()));
-  };
-  const push = async () => {
-    let reply = "";
-    await eventually(async () => {
-      reply = await ask(newer, "RPUSH", "grant", "last");
-      return !reply.startsWith("-TRYAGAIN");
-    }, "the node takes writes");
-    return reply;
-  };
-  const refusal = /^-ERR the list would exceed the limit of 1024 items/;
-  older.bin = releaseBin(previousRelease.commit);
-  // The first node gets the cluster's port. Otherwise it would take the other's address at its restart.
-  await newer.start();
-  await older.start();
-  await site.cluster.converged();
-  const items = Array.from({ length: 1024 }, (_, at) => String(at));
-  assert.equal(await ask(newer, "RPUSH", "grant", ...items), ":1024");
-  assert.match(await push(), refusal);
-
-  await older.kill("SIGKILL");
-  await eventually(() => newer.log.includes("peer_down"), "the older node is down");
-  assert.match(await push(), refusal);
-  // Now only its disk tells the node of the other one.
-  await newer.kill();
-  await newer.start();
-  assert.match(await push(), refusal);
-
-  await Object.assign(older, { bin: binPath }).start();
-  await eventually(async () => (await push()) === ":1025", "the list grows");
-  assert.equal(await ask(older, "LINDEX", "grant", "1024"), "last");
-});
-
 test(
   "Redis keys in 0.1.0 directories are found through their database",
   ofOlderReleases,
@@ -399,7 +351,7 @@ test(
     const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
     const warns = async () => (await newer.stats()).warningCodes.includes("peer_too_old");
     await newer.start();
-    await Object.assign(older, { bin: releaseBin(first.commit) }).launch();
+    await Object.assign(older, { bin: releaseBin(lastTooOld.commit) }).launch();
     await eventually(warns, "the node warns");
     await older.kill("SIGKILL");
     await Object.assign(older, { bin: releaseBin(previousRelease.commit) }).start();

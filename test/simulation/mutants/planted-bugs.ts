@@ -570,14 +570,6 @@ const lifetimes: readonly PlantedBug[] = [
     test: "unit/local/redis/failure-cases",
   },
   {
-    name: "a late touch is stamped as of its arrival",
-    file: "core/commands/sessions.ts",
-    find: "renewals.extend(record, next, usedMs)",
-    replace: "renewals.extend(record, next, wallMs)",
-    why: "it shortens a session that a peer has just renewed",
-    test: "unit/core/renewals",
-  },
-  {
     name: "expired sessions are taken in",
     file: "core/store/store.ts",
     find: "!changed || isPast(this.#forgetAtMs(record, delta), wallMs)",

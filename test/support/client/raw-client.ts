@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { pack, Unpackr } from "msgpackr";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
-import { lateTouchFeature, Verb } from "../../../src/local/protocol/messages.ts";
+import { updateFeature, Verb } from "../../../src/local/protocol/messages.ts";
 import { clientVersions } from "../../../src/local/protocol/versions.ts";
 
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
@@ -24,7 +24,7 @@ export const helloFrame = frameOf([1, Verb.hello, lowest, highest]);
 
 /** What a sidecar answers to the greeting, as far as a client needs it. */
 export function greetingFrame(protocol: unknown = highest): Buffer {
-  return frameOf([1, 0, pack({ protocol, features: [lateTouchFeature] })]);
+  return frameOf([1, 0, pack({ protocol, features: [updateFeature] })]);
 }
 
 /** A client without manners: it sends whatever bytes a test wants sent. */

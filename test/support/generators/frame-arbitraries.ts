@@ -140,7 +140,6 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fields({ tag: fc.constant(Tag.absent), nonce: u32 }),
   fields({ tag: fc.constant(Tag.evicted), nonce: u32 }),
   spans.map(([first, last]) => ({ tag: Tag.confirm, first, last })),
-  fields({ tag: fc.constant(Tag.confirmed), bytes: bytes(24) }),
   fields({ tag: fc.constant(Tag.copies), leaseMs: u32 }),
   fields({ tag: fc.constant(Tag.suspect), boot: bootIds }),
   fields({ tag: fc.constant(Tag.pingRequest), nonce: u32, boot: bootIds }),

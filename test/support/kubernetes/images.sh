@@ -61,7 +61,7 @@ release() {
   sidecar "$1" "$work/$1"
 }
 
-release 0.11.0 bc16a3e4
+release 0.12.0 ddabab16
 sidecar 1 "$checkout"
 
 # deaf.mjs is the README's app, with a logout and with patience for a slow machine. app.mjs also handles

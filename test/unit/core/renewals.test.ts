@@ -376,25 +376,3 @@ test("a renewal that waits for the second heartbeat is still written within a se
   assert(cluster.advanceUntil(() => renewals.size === 0, 1_000));
   assert(log.pendingMs(node.now.monotonicMs) >= limits.heartbeatStepMs);
 });
-
-test("a late touch counts from its use, and shortens no later renewal on either node", async (t) => {
-  const { cluster, sides, passBeat, costOf } = await withSessions(t);
-  const [{ service: late }, { service: other }] = sides;
-  const [ids, idleMs] = [["alone", "renewed here", "renewed there"], 1_800_000];
-  for (const id of ids) late.create(id, [], { idleMs, absoluteMs: 0 });
-  cluster.advance(30_000);
-  passBeat();
-  const nowMs = Math.floor(cluster.now.wallMs);
-  const cost = await costOf(async () => {
-    late.touch("renewed here", undefined);
-    other.touch("renewed there", undefined);
-    cluster.advance(5);
-    for (const id of ids) late.touchLate(id, 9_005);
-  });
-  assert.equal(cost, 0);
-  cluster.advance(2_000);
-  for (const service of [late, other]) {
-    const usedMs = ids.map((id) => (service.get(id)?.expiresAtMs ?? 0) - idleMs - nowMs);
-    assert.deepEqual(usedMs, [-9_000, 0, 0]);
-  }
-});

@@ -81,7 +81,6 @@ test("requests, deltas and announcements do not count as replies", () => {
     { tag: Tag.want, transfer: 1, ranges: [all] },
     { tag: Tag.fetch, nonce: 1, id: "none" },
     { tag: Tag.confirm, first: 1, last: 1 },
-    { tag: Tag.confirmed, bytes: new Uint8Array(24) },
     { tag: Tag.suspect, boot: otherBoot },
     { tag: Tag.pingRequest, nonce: 1, boot: otherBoot },
     { tag: Tag.copies, leaseMs: 10_000 },

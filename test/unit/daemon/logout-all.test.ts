@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { Topic } from "../../../src/core/messages/questions.ts";
 import { createLog } from "../../../src/daemon/log/log.ts";
 import {
   clusterLogouts,
@@ -140,28 +139,6 @@ test("a node that turns out late after the walk is unfinished, and nobody is log
   const { complete, unfinished } = await logOutAll();
   assert.deepEqual([complete, unfinished.length, expect.mock.callCount()], [false, 1, 1]);
   assert.notEqual(first.service.get("since"), undefined);
-});
-
-test("a node that answers as 0.11.0 does is told to walk, and is named", async (t) => {
-  const { second, logOutAll } = site(t);
-  const walkers: unknown[] = [];
-  second.node.replica.messages.questions.answerWith(Topic.logoutAll, (question) => {
-    const { cutoff, walker } = JSON.parse(Buffer.from(question).toString());
-    walkers.push(walker);
-    const state = {
-      sessions: 0,
-      otherKeys: 0,
-      memory: "done",
-      store: "due",
-      steps: 1,
-      hasStore: false,
-      hasEvicted: false,
-    };
-    return Buffer.from(cutoff === undefined ? "" : JSON.stringify(state));
-  });
-  const { complete, outdated, nodes } = await logOutAll();
-  assert.deepEqual([complete, outdated.length, nodes], [false, 1, 2]);
-  assert(walkers.includes(second.node.replica.boot));
 });
 
 test("it is complete once a peer has synced the logouts, and not if that disk fails", async (t) => {

@@ -74,8 +74,8 @@ const wrongAnswers = [
   "{",
   "null",
   "[]",
-  '{"node":"b","warnings":[null],"doubted":[],"settings":{},"logins":[null],"live":[],"sinceMs":0}',
-  '{"node":"b","warnings":[],"doubted":[],"settings":{"cluster":{"toString":0}},"state":"done"}',
+  '{"node":"b","warnings":[null],"settings":{},"logins":[null],"live":[],"sinceMs":0}',
+  '{"node":"b","warnings":[],"settings":{"cluster":{"toString":0}},"state":"done"}',
 ];
 
 test("a peer whose answer has another shape counts as silent", async (t) => {

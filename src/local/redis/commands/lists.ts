@@ -20,7 +20,6 @@ import {
   unpack,
 } from "../keyspace/list-value.ts";
 import type { Slot } from "../keyspace/record-layout.ts";
-import { limits } from "../limits.ts";
 import { integerOf } from "../resp/numbers.ts";
 import { rawOf } from "../resp/stored-value.ts";
 import { isQueueName } from "../sessions/kinds/key-words.ts";
@@ -60,17 +59,6 @@ function onRange(run: (call: Call, range: Items, list: List) => void): Run {
   };
 }
 
-/**
- * Whether a member may drop the end of this list. A list that is long already has grown while all
- * members could read it, so only a member that is known to be older stops it.
- */
-function mayBeCut({ service }: Call, countBefore: number, count: number): boolean {
-  const countMax = limits.redisListItemsMaxOfLastRelease;
-  if (count <= countMax) return false;
-  const support = service.keys.longLists();
-  return support === "lacking" || (support === "unknown" && countBefore <= countMax);
-}
-
 function push(end: "head" | "tail", mayCreate: boolean): Run {
   return (call) => {
     const { args, reply } = call;
@@ -83,7 +71,6 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     let bytes = 0;
     for (let index = 2; index < args.count; index++) bytes += args.bytesOf(index);
     if (!hasRoom(items, args.count - 2, bytes)) return reply.refuse("listTooLong");
-    if (mayBeCut(call, items.count, count)) return reply.refuse("listTooLongForMember");
     const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
     const all = end === "head" ? joined(pack(added.reverse()), items) : joined(items, pack(added));
     const refusal = writeList(call, slot, all);

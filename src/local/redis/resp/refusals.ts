@@ -54,9 +54,6 @@ export const refusals = {
   listTooLong:
     `ERR the list would exceed the limit of ${limits.redisListItemsMax} items or ` +
     `${limits.redisListBytesMax} bytes; shorten it with LTRIM, or keep it on Redis`,
-  listTooLongForMember:
-    `ERR the list would exceed the limit of ${limits.redisListItemsMaxOfLastRelease} items, which holds while a ` +
-    "member may run 0.11.0; upgrade or start all nodes, or shorten it with LTRIM",
   listIsQueue: "ERR this key names a job queue, and sessioncast cannot pop jobs; keep it on Redis",
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
   channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,

@@ -17,7 +17,6 @@ const limitRefusals = [
   "keysDoNotFit",
   "replyTooLarge",
   "listTooLong",
-  "listTooLongForMember",
   "messageTooLarge",
   "keysTooMany",
   "channelsTooMany",

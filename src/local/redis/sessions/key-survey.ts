@@ -29,11 +29,8 @@ export interface KeyFindings {
   readonly prefixes: readonly string[];
   /** Those of `prefixes` under which a key has behaved like a session. */
   readonly sessionPrefixes: readonly string[];
-  /**
-   * The patterns of keys that behave like sessions and have no rule. Without `doubt`, the `doctor` of
-   * 0.11.0 would propose a rule for them.
-   */
-  readonly forms: readonly { readonly pattern: string; readonly doubt: string }[];
+  /** The patterns of keys that behave like sessions and have no rule. */
+  readonly forms: readonly { readonly pattern: string }[];
   /** Guesses do not count, because this decides the exit code of `logout`. */
   readonly hasRedisSessions: boolean;
 }
@@ -78,7 +75,7 @@ export class KeySurvey {
       sessionPrefixes: [...this.#sessionPrefixes].flatMap(([prefix, has]) => (has ? prefix : [])),
       forms: [...this.#unruled]
         .filter(([, { ids, seenMs }]) => ids.size === limits.surveyKeysMin && seenMs >= sinceMs)
-        .map(([pattern]) => ({ pattern, doubt: "unchecked" })),
+        .map(([pattern]) => ({ pattern })),
       hasRedisSessions: this.#knownSeenMs >= sinceMs,
     };
   }

@@ -175,7 +175,6 @@ test("a request that overtakes the writer's features is confirmed when they arri
   lone.receive(announcement());
   lone.tick();
   assert.equal(onlyOf(lone.outbox.framesOf(Tag.receipt)).last, 11);
-  assert.deepEqual(lone.outbox.framesOf(Tag.confirmed), []);
 });
 
 test("received sequence numbers are confirmed, but not missing or unknown ones", () => {

@@ -11,7 +11,7 @@ import {
   unpack,
 } from "../../../../../src/local/redis/keyspace/list-value.ts";
 import { storedValue } from "../../../../../src/local/redis/resp/stored-value.ts";
-import { limits, useLimits } from "../../../../support/limits.ts";
+import { limits } from "../../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 
 const list = (...items: string[]) => ({ type: "*", items });
@@ -74,28 +74,15 @@ test("a list holds what its limits say, and a push beyond them changes nothing [
   assert.match(String(await one("RPUSH", `${key}k`, "a")), /^-ERR the key exceeds/);
 });
 
-test("a list has more items than the last release reads, and keeps them at each change", async (t) => {
-  const { one, two } = virtualRedis(t);
+test("a long list keeps its items at each change, also while a former member is away", async (t) => {
+  const { one, two, sides, cluster } = virtualRedis(t);
+  const away = { name: "away", address: cluster.add().address, isLeftRunning: false };
+  sides[0].node.replica.roster.recall([away]);
   const items = Array.from({ length: 1_100 }, (_, at) => String(at));
   assert.equal(await one("RPUSH", "grant", ...items), ":1100");
   assert.equal(await two("LPUSH", "grant", "b", "a"), ":1102");
   assert.equal(await one("LREM", "grant", 1, "b"), ":1");
   assert.deepEqual(await two("LRANGE", "grant", 0, -1), list("a", ...items));
-});
-
-test("a member of unknown release keeps short lists short, and lets long ones grow", async (t) => {
-  const { one, sides, cluster } = virtualRedis(t);
-  const items = Array.from({ length: limits.redisListItemsMaxOfLastRelease }, () => "token");
-  await one("RPUSH", "short", ...items);
-  await one("RPUSH", "long", ...items, "token");
-  const away = { name: "away", address: cluster.add().address, isLeftRunning: false };
-  sides[0].node.replica.roster.recall([away]);
-  assert.match(String(await one("RPUSH", "short", "token")), /^-ERR .* limit of 1024 items/);
-  assert.equal(await one("RPUSH", "long", "token"), ":1026");
-  useLimits({ peerForgetMs: 2_000 });
-  t.after(() => useLimits({}));
-  cluster.advance(4_000);
-  assert.equal(await one("RPUSH", "short", "token"), ":1025");
 });
 
 test("a list keeps its TTL until it is emptied, and ends with it", async (t) => {
