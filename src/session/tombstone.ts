@@ -19,7 +19,7 @@ export interface EndKind {
   readonly isMinor?: boolean;
   /** Whether the content lives on under another id. */
   readonly isRenamed?: boolean;
-  /** Whether it was no session and its app has not deleted it, so that `set` may start it again. */
+  /** Whether it was not known as a session and its app has not deleted it, so that `set` may start it again. */
   readonly isReusable?: boolean;
 }
 

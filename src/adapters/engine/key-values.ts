@@ -66,14 +66,14 @@ export class KeyValues {
     const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner };
     if (await engine.replace(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
+    // The app reuses its keys, so an earlier read of this key does not show that the write is a late save.
+    engine.cutoff.loaded(id, undefined);
     await engine.save(engine.emptyBaseline(id, "absent"), wanted);
     return true;
   }
 
   async remove(key: string): Promise<void> {
-    const id = this.#idOf(key);
-    this.#engine.cutoff.loaded(id, undefined);
-    await this.#engine.destroy(id);
+    await this.#engine.destroy(this.#idOf(key));
   }
 
   /** Returns a value and removes it. Of all callers in the cluster, only one gets it. */

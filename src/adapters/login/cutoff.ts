@@ -17,7 +17,7 @@ export class Cutoff {
     this.#client = client;
   }
 
-  /** Call it after each load, also after one that has found no session, and after a removal. */
+  /** Call it after each load, also after one that has found no session. Without a session, it forgets the last load. */
   loaded(id: string, session: Session | undefined): void {
     if (session === undefined) this.#loads.delete(id);
     else this.#loads.set(id, { stamp: session.stamp, atMs: Date.now() });

@@ -20,6 +20,7 @@ export async function logOutAll(
   { json = false, yes = false },
 ): Promise<void> {
   printError(await describeLoss(socket));
+  await warnOfUnruled(socket);
   if (!yes && !(await isConfirmed())) {
     throw failure("nothing was ended", "Answer yes, or pass --yes");
   }
@@ -41,6 +42,20 @@ async function describeLoss(socket: string | undefined): Promise<string> {
     `This logs out every user of every app in the cluster ${printable(cluster)}, ${places}.\n` +
     `It also deletes all tokens, caches and other keys; ${printable(node)} holds ${sessions.count} sessions and keys.\n` +
     "Locks with 'lock' or 'mutex' in their name, and the data-protection keys of ASP.NET Core stay."
+  );
+}
+
+/** This comes before the question, so that the operator can still set a rule. */
+async function warnOfUnruled(socket: string | undefined): Promise<void> {
+  const { askSurvey } = await import("../operator-requests.ts");
+  // A missing remark must not keep an operator from logging everybody out.
+  const survey = await askSurvey(socket).catch(() => undefined);
+  const patterns = survey?.forms.map(({ pattern }) => pattern).sort() ?? [];
+  if (patterns.length === 0) return;
+  printError(
+    `Keys like ${printable(patterns.join(", "))} behave like sessions but have no logout rule, so a ` +
+      "running request can save them back, as after FLUSHALL. To prevent that, first set a rule: " +
+      'see "Rules for your own prefixes" in the manual.',
   );
 }
 

@@ -78,11 +78,11 @@ export class LocalLogout {
     if (!record?.life.alive || record.life.stamp.time >= this.cutoff) return false;
     // The pages of a large key are collected once the key has ended.
     if (isNote(id) || isPageId(id)) return false;
-    const { endsAtLogoutAll, isSession, tombstone } = treatments[kindOf(record, rules)];
-    if (!endsAtLogoutAll) return false;
+    const { atLogoutAll, isSession, tombstone } = treatments[kindOf(record, rules)];
+    if (atLogoutAll === "stays") return false;
     const now = driver.now();
     if (isVisible(record, now.wallMs)) this.ended[isSession ? "sessions" : "otherKeys"] += 1;
-    const end = { isMinor: tombstone !== "logout", isReusable: !isSession };
+    const end = { isMinor: tombstone !== "logout", isReusable: atLogoutAll !== "guarded" };
     sessions.destroyAsOf(record, this.cutoff, end, now);
     driver.wakeForWrites();
     return true;

@@ -4,7 +4,8 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { callSidecar } from "../../../src/cli/operator-requests.ts";
+import { askSurvey, callSidecar } from "../../../src/cli/operator-requests.ts";
+import { limits } from "../../../src/local/limits.ts";
 import { procedure } from "../../support/procedures.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
@@ -137,6 +138,27 @@ test("it ends nothing unless it is told yes", async (t) => {
   assert.equal(await countAlive(first, ids), 3);
 });
 
+test("it names the keys that behave like sessions without a rule, and drops no write to them", async (t) => {
+  const { site, first } = await openPair(t);
+  const redis = await site.connect(0);
+  const keys = Array.from({ length: limits.surveyKeysMin }, () => `shop:login:${newId()}`);
+  const piped = ["sh", "-c", 'echo no | "$@"', "sh"];
+  const ask = () => runCommand(["logout", "--all", "--socket", first.socket], {}, piped);
+  for (const key of keys) await redis.ask("SET", key, "user=ada", "EX", "3600");
+  assert.doesNotMatch((await ask()).stderr, /logout rule/);
+  // Only a renewal after the first visit shows a session.
+  await eventually(async () => {
+    for (const key of keys) await redis.ask("SET", key, `user=ada;${newId()}`, "EX", "3600");
+    return (await askSurvey(first.socket)).forms.length > 0;
+  }, "the keys behave like sessions");
+  const named = /Keys like shop:login:\S+ .* no logout rule.*save them back.*FLUSHALL.*\[y\/N\]/s;
+  assert.match((await ask()).stderr, named);
+  assert.equal((await logOutAll(first)).code, 0);
+  const other = await site.connect(1);
+  for (const key of keys) await other.ask("SET", key, "user=bob", "EX", "3600");
+  assert.equal(await redis.ask("EXISTS", ...keys), `:${keys.length}`);
+});
+
 test("no session escapes the walk by a new id, and what is written meanwhile stays", async (t) => {
   const { site, first, second } = await openPair(t);
   await logIn(first, 3_000);
@@ -144,7 +166,7 @@ test("no session escapes the walk by a new id, and what is written meanwhile sta
   // The walk comes to these ids last.
   await client.set("z-session", {}, { owner: "ada", ack: "all" });
   await redis.ask("SADD", "z-index", "old");
-  const unruled = newId();
+  const unruled = `satoken:login:session:${newId()}`;
   await redis.ask("SET", unruled, "user=ada");
   // The walk waits for the peer to confirm its first batch.
   second.signal("SIGSTOP");

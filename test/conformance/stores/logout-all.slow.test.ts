@@ -1,6 +1,7 @@
 /** A running request takes no login past `logout --all`, with real frameworks. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import sessioncastDriver from "../../../src/adapters/unstorage.ts";
 import { Participant } from "../../../src/daemon/logout-all/participant.ts";
 import { startServer } from "../../../src/local/native/server.ts";
@@ -72,25 +73,31 @@ for (const framework of [...frameworks, ...unwrappedFastifies, ...webFrameworks]
   });
 }
 
-test("unstorage: a running request does not save its session back, and a new one may use the key", async (t) => {
+test("unstorage: a key that was read before is written again, except with reuseKeys: false", async (t) => {
   const { options, cutOff } = await openSidecar(t);
-  const [driver, other] = [sessioncastDriver(options), sessioncastDriver(options)];
-  t.after(() => driver.getInstance().close());
-  const key = "3f2c9a1e-7b5d-4046-af91-8d2e6c0b7a54";
-  await driver.setItem(key, "ada");
-  await driver.getItem(key);
+  for (const reuseKeys of [undefined, false]) {
+    const driver = sessioncastDriver({ ...options, prefix: `${reuseKeys}:`, reuseKeys });
+    t.after(() => driver.getInstance().close());
+    const key = "3f2c9a1e-7b5d-4046-af91-8d2e6c0b7a54";
+    await driver.setItem(key, "old");
+    await driver.getItem(key);
+    cutOff();
+    await driver.setItem(key, "new");
+    assert.equal(await driver.getItem(key), reuseKeys === false ? null : "new");
+  }
+});
+
+test("Better Auth: a running request does not save its session back, and other keys are written again", async (t) => {
+  const { options, cutOff } = await openSidecar(t);
+  const storage = sessioncastStorage(options);
+  t.after(() => storage.client.close());
+  const session = JSON.stringify({ session: { token: "token-of-ada", userId: "ada" } });
+  const entries = Object.entries({ "token-of-ada": session, "verification:ada": "123456" });
+  for (const [key, value] of entries) {
+    await storage.set(key, value, 600);
+    await storage.get(key);
+  }
   cutOff();
-  await driver.setItem(key, "ada with a book");
-  assert.equal(await other.getItem(key), null);
-  assert.equal(await driver.getItem(key), null);
-  await driver.setItem(key, "guest");
-  assert.equal(await driver.getItem(key), "guest");
-  await other.removeItem(key);
-  await driver.setItem(key, "bob");
-  assert.equal(await other.getItem(key), "bob", "an ordinary removal is not final");
-  await driver.getItem(key);
-  cutOff();
-  await driver.removeItem(key);
-  await driver.setItem(key, "eve");
-  assert.equal(await other.getItem(key), "eve", "a write after a removal is a new one");
+  for (const [key, value] of entries) await storage.set(key, value, 600);
+  assert.deepEqual(await Promise.all(entries.map(([key]) => storage.get(key))), [null, "123456"]);
 });

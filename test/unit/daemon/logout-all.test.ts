@@ -14,7 +14,7 @@ import { limits } from "../../../src/daemon/logout-all/limits.ts";
 import { type Order, Participant } from "../../../src/daemon/logout-all/participant.ts";
 import { SessionDisk } from "../../../src/daemon/storage/session-disk.ts";
 import { Directory } from "../../../src/disk/directory.ts";
-import { LogoutRules } from "../../../src/local/redis/key-facts.ts";
+import { kindOf, LogoutRules } from "../../../src/local/redis/key-facts.ts";
 import { limits as redisLimits } from "../../../src/local/redis/limits.ts";
 import type { Driver } from "../../../src/net/driver.ts";
 import { stampsPerMs, stampTimeOf } from "../../../src/session/stamp.ts";
@@ -26,6 +26,8 @@ import type { VirtualNode } from "../../support/virtual-cluster.ts";
 
 const log = createLog({ level: "error", write: assert.fail, now: Date.now });
 const uuid = "3f2c9a1e-7b5d-4046-af91-8d2e6c0b7a54";
+/** Keys with a random id in this namespace are sessions, and have no logout rule. */
+const unruled = "satoken:login:session:";
 const lifetime = { idleMs: 0, absoluteMs: 0 };
 
 function driverOf(node: VirtualNode): Driver {
@@ -189,9 +191,9 @@ const saves: readonly (readonly string[])[] = [
   ["EVAL return(redis.call('set',KEYS[1],'{user:7}')) 1 KEY"],
 ];
 
-test("a write to a counted session is dropped until a client has found it missing [slow]", async (t) => {
+test("a write to a session without a rule is dropped until a client has found it missing [slow]", async (t) => {
   const { one, two, sides, cutOff } = site(t);
-  const keys = saves.map((_, at) => `${uuid.slice(0, -2)}${at + 10}`);
+  const keys = saves.map((_, at) => `${unruled}${uuid.slice(0, -2)}${at + 10}`);
   const save = async (at: number) => {
     for (const line of saves[at] ?? [])
       await two(...line.replace(/\bKEY\b/, keys[at] ?? "").split(" "));
@@ -211,24 +213,41 @@ test("a write to a counted session is dropped until a client has found it missin
   assert.equal(sides[1].server.parts.sessions.dropped.all[0]?.rule, "logout --all");
 });
 
+test("a key that is a session only by a guess takes the write of a new login at once", async (t) => {
+  const { cluster, one, two, first, cutOff } = site(t);
+  const keys = { probableSession: uuid, possibleSession: `otp:${uuid}`, token: `reset:${uuid}` };
+  await one("SET", keys.probableSession, "ada", "EX", 3_600);
+  await one("SET", keys.possibleSession, "ada", "EX", 300);
+  await one("SET", keys.token, "ada", "NX", "EX", 900);
+  cluster.advance(60_000);
+  await one("SET", keys.probableSession, "ada again", "EX", 3_600);
+  for (const [kind, key] of Object.entries(keys)) {
+    const record = first.node.replica.store.peek(key) ?? assert.fail();
+    assert.equal(kindOf(record, new LogoutRules()), kind);
+    cutOff(key);
+    assert.equal(await one("EXISTS", key), ":0", kind);
+    await two("SET", key, "new", "EX", 300);
+    assert.equal(await one("GET", key), "new", kind);
+  }
+});
+
 test("other writes go on: to other keys, to an index or a counter, of a new key, and after a slow request's time", async (t) => {
   const { cluster, two, cutOff } = site(t);
   const writes = [
     ["SET", "cache:home", "page"],
-    ["SET", `cache:${uuid}`, "page"],
+    ["HSET", `user:${uuid}`, "token", "new"],
     ["SADD", `user_sessions:${uuid}`, "7"],
-    ["SADD", `tokens:${uuid}`, uuid],
-    ["RPUSH", `logins:${uuid}`, uuid],
-    ["HSET", `sessions:user:${uuid}`, uuid, "firefox"],
-    ["HSET", `refresh_tokens:${uuid}`, uuid, "firefox"],
-    ["HINCRBY", `usage:${uuid}`, "requests", "1"],
-    ["ZADD", `window:${uuid}`, "1", "1"],
-    ["RPUSH", `failures:${uuid}`, "1"],
-    ["SADD", `online:${uuid}`, "ada"],
-    ["SET", `once:${uuid}`, "{}", "NX"],
-    ["INCR", `tries:${uuid}`],
+    ["SADD", `${unruled}tokens:${uuid}`, uuid],
+    ["RPUSH", `${unruled}logins:${uuid}`, uuid],
+    ["HSET", `${unruled}refresh_tokens:${uuid}`, uuid, "firefox"],
+    ["HINCRBY", `${unruled}usage:${uuid}`, "requests", "1"],
+    ["ZADD", `${unruled}window:${uuid}`, "1", "1"],
+    ["SET", `${unruled}once:${uuid}`, "{}", "NX"],
+    ["INCR", `${unruled}tries:${uuid}`],
   ] as const;
-  const [keys, late, deleted] = [writes.map(([, key]) => key), uuid, `deleted:${uuid}`];
+  const keys = writes.map(([, key]) => key);
+  const late = unruled + uuid;
+  const deleted = `${unruled}deleted:${uuid}`;
   for (const write of [...writes, ["SET", late, "ada"], ["SET", deleted, "ada"]])
     await two(...write);
   await two("DEL", deleted);

@@ -1,6 +1,6 @@
 /**
  * Keeps a request that was running during `logout --all` from saving its session back, whatever rule
- * the key has. The tombstone itself shows that the command has counted the key as a session, so this
+ * the key has. The tombstone itself shows that the command has guarded the key, so this
  * holds on every node, also after a restart. Only the clients of this node can show that a write is a
  * new one, by finding the key missing first.
  */

@@ -4,7 +4,7 @@
  *
  * What is declared may change an answer: a library's own form, an operator's rule, a Node app's calls.
  * A guess only decides the order of eviction, a size limit, how long a tombstone stays, and which keys
- * the operator's `logout --all` takes for sessions.
+ * the operator's `logout --all` counts as sessions.
  */
 import { importMarkPrefix, importNotePrefix } from "../../../../base/import-marks.ts";
 import { stringName } from "../../../../base/stored-names.ts";
@@ -70,28 +70,33 @@ export interface Treatment {
    */
   readonly tombstone: "logout" | "lasting" | "brief";
   /**
-   * Whether a running request may be about to save it. A drain waits for that save. `logout --all` counts
-   * the record as a session, and drops that save for a minute; see ended-by-operator.ts.
+   * Whether a running request may be about to save it. A drain waits for that save, and `logout --all`
+   * counts the record as a session.
    */
   readonly isSession: boolean;
-  readonly endsAtLogoutAll: boolean;
+  /**
+   * What `logout --all` does. It deletes a `guarded` record too, and then drops a running request's save;
+   * see ended-by-operator.ts. A random id alone is no reason for that: it may be a user's id, under
+   * which each new login writes a code or a token without reading the key first.
+   */
+  readonly atLogoutAll: "guarded" | "deleted" | "stays";
 }
 
 // biome-ignore format: a table is easier to read in columns.
 export const treatments: Readonly<Record<RecordKind, Treatment>> = {
-  session:         { evicted: "session",  mayBeLarge: true,  tombstone: "logout",  isSession: true,  endsAtLogoutAll: true },
-  index:           { evicted: "kept",     mayBeLarge: true,  tombstone: "lasting", isSession: false, endsAtLogoutAll: true },
-  companion:       { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
-  lock:            { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
-  vital:           { evicted: "kept",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
-  importNote:      { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: false },
-  unruledSession:  { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
-  probableSession: { evicted: "probable", mayBeLarge: true,  tombstone: "lasting", isSession: true,  endsAtLogoutAll: true },
-  possibleSession: { evicted: "first",    mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
-  probableIndex:   { evicted: "probable", mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
-  token:           { evicted: "lock",     mayBeLarge: true,  tombstone: "brief",   isSession: true,  endsAtLogoutAll: true },
-  claim:           { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
-  other:           { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, endsAtLogoutAll: true },
+  session:         { evicted: "session",  mayBeLarge: true,  tombstone: "logout",  isSession: true,  atLogoutAll: "guarded" },
+  index:           { evicted: "kept",     mayBeLarge: true,  tombstone: "lasting", isSession: false, atLogoutAll: "deleted" },
+  companion:       { evicted: "session",  mayBeLarge: true,  tombstone: "brief",   isSession: false, atLogoutAll: "deleted" },
+  lock:            { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "stays" },
+  vital:           { evicted: "kept",     mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "stays" },
+  importNote:      { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "stays" },
+  unruledSession:  { evicted: "session",  mayBeLarge: true,  tombstone: "lasting", isSession: true,  atLogoutAll: "guarded" },
+  probableSession: { evicted: "probable", mayBeLarge: true,  tombstone: "lasting", isSession: true,  atLogoutAll: "deleted" },
+  possibleSession: { evicted: "first",    mayBeLarge: true,  tombstone: "brief",   isSession: true,  atLogoutAll: "deleted" },
+  probableIndex:   { evicted: "probable", mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "deleted" },
+  token:           { evicted: "lock",     mayBeLarge: true,  tombstone: "brief",   isSession: true,  atLogoutAll: "deleted" },
+  claim:           { evicted: "lock",     mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "deleted" },
+  other:           { evicted: "first",    mayBeLarge: false, tombstone: "brief",   isSession: false, atLogoutAll: "deleted" },
 };
 
 /** Says what a live record is, unless it is the page of a large key. */

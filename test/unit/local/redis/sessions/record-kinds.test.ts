@@ -141,12 +141,8 @@ test("the manual's table says what each kind gets", () => {
   ]);
   const evictions = { first: "1", session: "2 or 4", probable: "3", kept: "4", lock: "5" };
   const coded = Object.entries(treatments).map(([kind, each]) => {
-    const ended = each.isSession ? "logged out" : "deleted";
     const size = each.mayBeLarge ? "large" : "1 MiB";
-    return [
-      kind,
-      [evictions[each.evicted], size, each.tombstone, each.endsAtLogoutAll ? ended : "stays"],
-    ];
+    return [kind, [evictions[each.evicted], size, each.tombstone, each.atLogoutAll]];
   });
   assert.deepEqual(shown, coded);
 });
