@@ -123,7 +123,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   /**
    * Creates a session. Rejects with SESSIONCAST_CONFLICT if a live session has this id. It is atomic
-   * across the cluster, unless the call names `ack`, `ackTimeoutMs` or `atomic: false`.
+   * across the cluster, unless the call names `ack` or `atomic: false`.
    */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     const store = storeRequest(Verb.create, id, attributes, options, this.#timeoutMs);

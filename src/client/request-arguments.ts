@@ -52,8 +52,7 @@ export function storeRequest(
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
-  const namesAck = (options.ack ?? options.ackTimeoutMs) !== undefined;
-  const atomic = verb === Verb.create ? atomicOf(options, !namesAck) : undefined;
+  const atomic = verb === Verb.create ? atomicOf(options, options.ack === undefined) : undefined;
   requireOwner(options.owner);
   return {
     verb,

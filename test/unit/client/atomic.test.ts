@@ -204,12 +204,17 @@ test("create checks the whole cluster, unless the caller names an ack or decline
     { atomic: false },
     { ack: "local" },
     { ack: "all" },
-    { ackTimeoutMs: 50 },
+    { ack: "all", ackTimeoutMs: 50 },
   ] as const;
   for (const [at, options] of plain.entries()) await client.create(`plain-${at}`, {}, options);
   await client.issue({}, "1h");
   assert.equal(mock.callCount(), 0);
-  const atomic = [{}, { ack: undefined }, { ack: "all", atomic: true }] as const;
+  const atomic = [
+    {},
+    { ack: undefined },
+    { ackTimeoutMs: 50 },
+    { ack: "all", atomic: true },
+  ] as const;
   for (const [at, options] of atomic.entries()) await client.create(`atomic-${at}`, {}, options);
   assert.equal(mock.callCount(), atomic.length);
 });
