@@ -21,7 +21,7 @@ export interface Channel {
 
 export function openChannel(options: ClientOptions, timeoutMs: number, tell: Tell): Channel {
   const { socket, nearCache } = options;
-  const near = nearCache && new NearCache(nearCache);
+  const near = nearCache ? new NearCache(nearCache) : undefined;
   const connection = new Connection({
     path: socket ? textOption("socket", socket) : undefined,
     timeoutMs,
@@ -61,7 +61,7 @@ export function shareChannel(options: ClientOptions, timeoutMs: number, tell: Te
   const { socket, nearCache } = options;
   // The variable tells concurrent tests apart, each of which has its own sidecar.
   const place = socket || [process.env.SESSIONCAST_SOCKET];
-  const key = JSON.stringify([place, timeoutMs, nearCache, failFast in options]);
+  const key = JSON.stringify([place, timeoutMs, nearCache || undefined, failFast in options]);
   const shared =
     channels.get(key) ?? new SharedChannel(options, timeoutMs, () => channels.delete(key));
   channels.set(key, shared);

@@ -9,7 +9,7 @@ export interface ClientOptions {
   /** The timeout of each request. Defaults to 1000 ms, and in a store to 5000 ms. */
   readonly timeoutMs?: Duration | undefined;
   /** Caches sessions in this process. `get` then returns frozen objects. Off by default. */
-  readonly nearCache?: NearCacheOptions | undefined;
+  readonly nearCache?: NearCacheOptions | false | undefined;
   /**
    * The prefix of token ids. Defaults to "token:". Apps that share a cluster and use the same
    * prefix accept each other's tokens.

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { SessioncastStore } from "../../../src/adapters/koa.ts";
 import {
   type Client,
   type ClientOptions,
@@ -36,6 +37,17 @@ test("a second read is served from the near cache", async (t) => {
   assert.equal(first?.owner, "ada");
   assert.equal(gets(), 1);
   assert.deepEqual(client.nearCacheStats?.hits, 1);
+});
+
+test("nearCache: false means no near cache, in a client and in a store", async (t) => {
+  const { client, path, gets } = await served(t, { nearCache: false });
+  await client.set("s", { a: 1 });
+  for (const _ of ["first", "second"]) await client.get("s");
+  assert.deepEqual([gets(), client.nearCacheStats], [2, undefined]);
+  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, nearCache: false });
+  t.after(() => store.close());
+  await store.set("of-store", { user: "ada" });
+  assert.deepEqual(await store.get("of-store"), { user: "ada" });
 });
 
 test("peek returns the cached session without asking the sidecar", async (t) => {
