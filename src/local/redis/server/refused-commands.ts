@@ -38,7 +38,7 @@ type Ordinary =
   | `not${"Integer" | "Float" | "Number" | "Range" | "Timeout"}`
   | ("overflow" | "wrongType" | "noSuchKey" | "noScript" | "scriptFailed" | "databaseInvalid")
   | ("nestedMulti" | "watchInMulti" | "withoutMulti" | "transactionAborted" | "subscriberOnly")
-  | ("protocolUnsupported" | "noPassword");
+  | ("protocolUnsupported" | "noPassword" | "wrongArguments");
 
 /** These end the connection, or come with a state of the node that `doctor` shows anyway. */
 type Noticed =
@@ -57,7 +57,6 @@ const causes: Partial<Record<Refusal, Cause>> = {
   listIsQueue: "unsupported",
   clientCaching: "caching",
   syntax: "options",
-  wrongArguments: "options",
   pageMissing: "evicted",
   scriptUnknown: "lua",
   keyUndeclared: "script",

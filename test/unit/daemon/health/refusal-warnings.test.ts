@@ -26,6 +26,12 @@ async function watched(t: TestContext) {
   return { send, look, lines, port: port.port };
 }
 
+test("a wrong number of arguments raises no warning, since Redis refuses that too", async (t) => {
+  const { send, look } = await watched(t);
+  await send(["DEL", "MGET", "SADD index", "HSET user name ada role", "MULTI", "EXEC now"]);
+  assert.deepEqual(look(), []);
+});
+
 test("the warning lists only refused commands, with their counts and a remedy", async (t) => {
   const { send, look, port } = await watched(t);
   await send([
