@@ -1,5 +1,6 @@
 /** Checks before an import which keys and commands of a Redis sessioncast supports. It only reads. */
 
+import type { LogoutRules } from "../local/redis/key-facts.ts";
 import { databaseCount } from "../local/redis/key-facts.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands, queueUse } from "./command-usage.ts";
@@ -36,6 +37,7 @@ export async function checkFit(
   redis: Endpoint,
   database: number | undefined,
   pattern: string,
+  rules: LogoutRules,
   onProgress: (keys: number) => void,
 ): Promise<Fit> {
   try {
@@ -62,6 +64,7 @@ export async function checkFit(
           database: number,
           prefixOfNotes: prefixOfNotes(redis, number),
           hasWorkers,
+          rules,
         };
         // Every key is read rather than a sample, because one key is enough to fail an import.
         const pages = scan(redis, connection, pattern, { count: limits.checkBatchKeys });

@@ -1,7 +1,7 @@
 import { isAscii } from "node:buffer";
 import { hash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { fitsList, isQueueName, redisLimits } from "../local/redis/key-facts.ts";
+import { fitsList, isQueueName, LogoutRules, redisLimits } from "../local/redis/key-facts.ts";
 import { reasonOf, redirectOf } from "../redis-connector/connector.ts";
 import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -56,6 +56,7 @@ export class KeyAccess {
   bytesRead = 0;
   readonly #endpoint: Endpoint;
   readonly #database: number;
+  readonly #rules: LogoutRules;
   readonly #byNode = new Map<string | undefined, Redis>();
   #node: Host | undefined;
   /** Servers before Redis 7.4 and Valkey 9 have no field TTLs, and neither has a sidecar. */
@@ -63,7 +64,8 @@ export class KeyAccess {
   /** Whether the last batch had only strings. The next is then read without asking for its types. */
   #expectsStrings = false;
 
-  constructor(endpoint: Endpoint, database: number) {
+  constructor(endpoint: Endpoint, database: number, rules: LogoutRules = new LogoutRules()) {
+    this.#rules = rules;
     this.#endpoint = endpoint;
     this.#database = database;
     this.#mayHaveFieldTtls = !endpoint.isSidecar;
@@ -133,7 +135,7 @@ export class KeyAccess {
   /** Whatever list a sidecar holds can be exported. */
   #listObstacle(key: Buffer, items: readonly string[]): NotMoved | undefined {
     if (this.#endpoint.isSidecar) return undefined;
-    if (isQueueName(key.toString())) return new NotMoved("of a job queue");
+    if (isQueueName(key.toString(), this.#rules)) return new NotMoved("of a job queue");
     const bytes = items.reduce((sum, { length }) => sum + length, 0);
     return fitsList(items.length, bytes) ? undefined : new NotMoved("with a list that is too long");
   }

@@ -5,6 +5,7 @@ import {
   isKeyRing,
   isQueueName,
   type KeyType,
+  type LogoutRules,
   prefixOf,
   treatments,
 } from "../local/redis/key-facts.ts";
@@ -34,6 +35,7 @@ export interface Place {
   readonly prefixOfNotes: string;
   /** Whether apps take items from lists of this server, as the workers of a queue do. */
   readonly hasWorkers: boolean;
+  readonly rules: LogoutRules;
 }
 
 /** The scan command of each type, and the number of reply elements per item. */
@@ -49,7 +51,7 @@ export async function inspectKey(place: Place, key: Buffer): Promise<InspectedKe
   if (isTooLongForNote(prefixOfNotes, key)) return [{ ...found, bytes: 0, obstacle: tooLarge }];
   try {
     const cost = new ImportCost(database, key.toString("latin1"), type);
-    const obstacle = await measure(connection, key, type, cost);
+    const obstacle = await measure(place, key, type, cost);
     if (obstacle !== undefined) return [{ ...found, bytes: 0, obstacle }];
     const bytes = cost.bytes + noteBytes(prefixOfNotes, key);
     const isSuspect = type === "list" && (await mayBeQueue(place, key));
@@ -66,12 +68,13 @@ function isKind(type: string): type is KeyType {
 }
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
-async function measure(connection: Redis, key: Buffer, type: KeyType, cost: ImportCost) {
+async function measure(place: Place, key: Buffer, type: KeyType, cost: ImportCost) {
+  const { connection } = place;
   const isSession = treatments[defaultKindOf(key.toString())].mayBeLarge;
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge(isSession) ? tooLarge : undefined;
   }
-  if (type === "list") return await measureList(connection, key, cost);
+  if (type === "list") return await measureList(place, key, cost);
   const [command, words] = scans[type];
   let cursor = "0";
   do {
@@ -88,8 +91,8 @@ async function measure(connection: Redis, key: Buffer, type: KeyType, cost: Impo
   return undefined;
 }
 
-async function measureList(connection: Redis, key: Buffer, cost: ImportCost) {
-  if (isQueueName(key.toString())) return "a job queue";
+async function measureList({ connection, rules }: Place, key: Buffer, cost: ImportCost) {
+  if (isQueueName(key.toString(), rules)) return "a job queue";
   for (let first = 0; ; first += limits.checkBatchItems) {
     const items = await connection.lrangeBuffer(key, first, first + limits.checkBatchItems - 1);
     for (const { length } of items) cost.add("", length);
@@ -99,7 +102,8 @@ async function measureList(connection: Redis, key: Buffer, cost: ImportCost) {
 }
 
 /** Redis does not say which lists are popped. A queue has no TTL, since jobs would expire with it. */
-async function mayBeQueue({ connection, hasWorkers }: Place, key: Buffer): Promise<boolean> {
-  if (!hasWorkers || (await connection.pttl(key)) !== -1) return false;
+async function mayBeQueue({ connection, hasWorkers, rules }: Place, key: Buffer): Promise<boolean> {
+  if (!hasWorkers || rules.isOffByName(key.toString())) return false;
+  if ((await connection.pttl(key)) !== -1) return false;
   return !isKeyRing(key.toString(), (await connection.lindex(key, 0)) ?? "");
 }

@@ -5,7 +5,7 @@
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { importNotePrefix } from "../base/import-marks.ts";
-import { nodeSessionType } from "../local/redis/key-facts.ts";
+import { type LogoutRules, nodeSessionType } from "../local/redis/key-facts.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { KeyAccess } from "./key-access.ts";
 import { limits } from "./limits.ts";
@@ -27,6 +27,8 @@ export interface Move {
   readonly isFresh: boolean;
   /** Whether a full sidecar may evict other keys for those of an import. */
   readonly mayEvict: boolean;
+  /** They say which lists are no job queues, despite their names. */
+  readonly rules: LogoutRules;
   readonly onProgress: (summary: Summary) => void;
 }
 
@@ -155,7 +157,8 @@ async function moveDatabase(move: Move, database: number, summary: Summary): Pro
   const isGuarded = move.direction === "import" && !move.mayEvict;
   const room = isGuarded ? await SidecarRoom.open(move.sidecar) : undefined;
   const work = async () => {
-    const [from, to] = [new KeyAccess(source, database), new KeyAccess(target, database)];
+    const from = new KeyAccess(source, database, move.rules);
+    const to = new KeyAccess(target, database);
     const notes = new Notes(move.sidecar, prefixOfNotes(move.redis, database));
     const { isFresh } = move;
     const route = { from, to, target, notes, room, database, isFirstRun, isFresh };

@@ -37,6 +37,16 @@ async function grant(redis: RedisClient, job: "import" | "import --check" | "exp
     await redis.ask("ACL", "SETUSER", user, `+${name}`);
 }
 
+test("an off entry lets a list with the name of a job queue move in", { skip }, async (t) => {
+  const rules = { SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES: "never=shop:*, off=queue:songs:*" };
+  const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t, rules)]);
+  Object.assign(sidecar.env, rules);
+  await each(redis, "RPUSH queue:songs:42 a", "RPUSH play_queue:42 a");
+  assert.match(await sidecar.run("import", url, "--check"), /^0 /);
+  assert.match(await sidecar.run("import", url), /^0 copied 2 keys/);
+  assert.equal(await sidecar.ours.ask("LLEN", "queue:songs:42"), ":1");
+});
+
 test("keys move in, follow changes and logouts, and move back", { skip }, async (t) => {
   const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t)]);
   const { ours, directory } = sidecar;

@@ -1,6 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { decodeText, readBytes } from "../../../files/text-file.ts";
+import type { LogoutRules } from "../../../local/redis/key-facts.ts";
 import type { Endpoint } from "../../../migration/endpoint.ts";
 import type { Move } from "../../../migration/move-keys.ts";
 import type { Summary } from "../../../migration/mover.ts";
@@ -56,6 +57,13 @@ async function sidecarOf(given: Given): Promise<Endpoint> {
   return new Endpoint({ ...options, password }, options.hosts[0]);
 }
 
+/** These commands know only the sidecar's Redis socket, which does not tell its settings. */
+async function ownRules(): Promise<LogoutRules> {
+  const { LogoutRules } = await import("../../../local/redis/key-facts.ts");
+  const entries = process.env.SESSIONCAST_LOCAL_REDIS_LOGOUT_RULES?.split(",") ?? [];
+  return new LogoutRules(entries.map((entry) => entry.trim()));
+}
+
 const onlyFirstDatabase =
   "sessioncast: looked only at database 0, since the Redis user may not run SELECT. " +
   "Allow that command, or end the URL with /0 if your apps use no other database";
@@ -85,7 +93,7 @@ export async function runCheck(url: string, given: Given): Promise<void> {
   const progress = new Progress();
   const tell = (keys: number) => progress.show(`checked ${count(keys, "key")}`);
   const redis = new Endpoint(engine);
-  const checking = checkFit(redis, engine.database, given.match ?? "*", tell);
+  const checking = checkFit(redis, engine.database, given.match ?? "*", await ownRules(), tell);
   const fit = await checking.finally(() => progress.end());
   print(describeFit(fit));
   if (redis.mayHideDatabases) printError(onlyFirstDatabase);
@@ -116,6 +124,7 @@ export async function runMove(
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
     mayEvict: given.evict === true,
+    rules: await ownRules(),
     onProgress: (sum) => progress.show(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));

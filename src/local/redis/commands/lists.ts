@@ -66,7 +66,7 @@ function push(end: "head" | "tail", mayCreate: boolean): Run {
     if (list === undefined) return;
     const { slot, items } = list;
     if (items.count === 0 && !mayCreate) return reply.integer(0);
-    if (isQueueName(slot.key)) return reply.refuse("listIsQueue");
+    if (isQueueName(slot.key, call.sessions.rules)) return reply.refuse("listIsQueue");
     const count = items.count + args.count - 2;
     let bytes = 0;
     for (let index = 2; index < args.count; index++) bytes += args.bytesOf(index);

@@ -54,7 +54,8 @@ export const refusals = {
   listTooLong:
     `ERR the list would exceed the limit of ${limits.redisListItemsMax} items or ` +
     `${limits.redisListBytesMax} bytes; shorten it with LTRIM, or keep it on Redis`,
-  listIsQueue: "ERR this key names a job queue, and sessioncast cannot pop jobs; keep it on Redis",
+  listIsQueue:
+    "ERR this key names a job queue, and sessioncast cannot pop jobs; keep it on Redis, or give it the logout rule off if it is no queue",
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
   channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",

@@ -188,6 +188,13 @@ export class LogoutRules {
     return this.#configuredFor(key)?.rule === "off";
   }
 
+  /** Whether an `off` entry names the key. `off=*` only turns the rules off, and says nothing of any key. */
+  isOffByName(key: string): boolean {
+    return this.#configured.some(
+      ({ rule, keys, glob }) => rule === "off" && keys !== "*" && glob.matches(key),
+    );
+  }
+
   /** Whether the key has a rule, or the prefix of a library's sessions before any id. */
   isLogin(key: string): boolean {
     if (this.isProtected(key)) return true;

@@ -1,5 +1,6 @@
 /** The one list of words that say what a key is for, and the questions that it answers. */
 import { limits } from "../../limits.ts";
+import type { LogoutRules } from "../logout-rules.ts";
 import { isWords, randomIdAt, randomRunOf } from "./random-ids.ts";
 
 const words = {
@@ -16,8 +17,8 @@ const words = {
   login:
     /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])|user|uid|account|member|customer|identity|principal|role|admin|mail|csrf|passport|logged|jwt|claims|^(?:sub|data|payload|state)$/i,
   keyRing: /data.?protection/i,
-  /** Laravel, Sidekiq, Resque and RQ have `queue:` or `queues:` in the name, after any prefix. */
-  queue: /(?<![a-z])queues?:|^(?:asynq:|bull:|celery$|dramatiq:|huey\.redis\.)/,
+  /** Laravel has `queues:` after any prefix. The keys of Sidekiq, Resque, RQ and the others begin with their form. */
+  queue: /queues:|^(?:(?:resque:|rq:)?queue:|asynq:|bull:|celery$|dramatiq:|huey\.redis\.)/,
 } as const;
 
 /** Whether the key has a random id, and no word before it says that it is no session. */
@@ -67,6 +68,6 @@ export function isKeyRing(key: string, firstItem: string): boolean {
 }
 
 /** No worker can pop a job here, and its producer learns that only if the push is refused. */
-export function isQueueName(key: string): boolean {
-  return words.queue.test(key);
+export function isQueueName(key: string, rules: LogoutRules): boolean {
+  return words.queue.test(key) && !rules.isOffByName(key);
 }

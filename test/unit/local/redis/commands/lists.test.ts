@@ -105,13 +105,30 @@ test("the absolute lifetime of sessions ends a list, but no key ring", async (t)
   assert.deepEqual(await two("KEYS", "*"), list("shop-keys"));
 });
 
+test("a list that merely has the word queue in its name takes pushes", async (t) => {
+  const { one } = virtualRedis(t);
+  for (const key of ["play_queue:42", "user:42:queue:songs", "waiting-queue:7", "mod:queue:3"])
+    assert.equal(await one("RPUSH", key, "song"), ":1", key);
+});
+
+test("an off entry lets a list have the name of a job queue, but off=* does not", async (t) => {
+  const logoutRules = ["off=queue:songs:*", "never=queue:mail", "off=*", "off=queues:7"];
+  const { one } = virtualRedis(t, { logoutRules });
+  for (const key of ["queue:songs:42", "queues:7"])
+    assert.equal(await one("RPUSH", key, "song"), ":1", key);
+  for (const key of ["queue:mail", "queues:default"])
+    assert.match(String(await one("RPUSH", key, "job")), /job queue/, key);
+});
+
 test("pops, and pushes to the queues of known libraries, are refused and reported", async (t) => {
   const { one, sides } = virtualRedis(t);
   await one("RPUSH", "k", "a");
   for (const line of ["LPOP k", "BRPOP k 0", "LMOVE k l LEFT LEFT"]) {
     assert.match(String(await one(...line.split(" "))), /^-ERR unknown command/);
   }
-  for (const key of ["shop_database_queues:default", "queue:mail", "bull:mail:wait", "celery"]) {
+  const ofLaravel = ["queues:{default}", "shop_database_queues:default", "shopqueues:default"];
+  const ofRubyAndPython = ["queue:mail", "resque:queue:mail", "rq:queue:default", "celery"];
+  for (const key of [...ofLaravel, ...ofRubyAndPython, "bull:mail:wait"]) {
     assert.match(String(await one("LPUSH", key, "job")), /job queue.*keep it on Redis/);
   }
   const script = "return redis.call('rpush', KEYS[1], 'job')";
