@@ -49,9 +49,9 @@ export function openChannel(options: ClientOptions, timeoutMs: number, tell: Tel
 /**
  * Development servers reload an app's modules after each edit, and bundlers put a copy of this
  * module into each route, so the channels are kept on the global object. Raise the number when
- * clients need methods that the channels of an earlier release lack.
+ * the clients of one release need something that the channels of another lack.
  */
-const registryKey = Symbol.for("sessioncast.sharedChannels.1");
+const registryKey = Symbol.for("sessioncast.sharedChannels.2");
 
 /** Joins the one channel that this process has for these options. It holds `tell` weakly. */
 export function shareChannel(options: ClientOptions, timeoutMs: number, tell: Tell): Channel {
