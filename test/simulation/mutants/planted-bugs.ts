@@ -1765,6 +1765,14 @@ const lateness: readonly PlantedBug[] = [
 
 const tombstones: readonly PlantedBug[] = [
   {
+    name: "logout --all: every key with a random id is guarded",
+    file: "daemon/logout-all/local-logout.ts",
+    find: 'isReusable: atLogoutAll !== "guarded"',
+    replace: "isReusable: !isSession",
+    why: "a new login gets OK for its one-time code, which is dropped",
+    test: "unit/daemon/logout-all",
+  },
+  {
     name: "logout --all: a tombstone has the present time",
     file: "core/commands/sessions.ts",
     find: "const stamp = { time: cutoff, tag: this.#writer.tag };",
