@@ -125,6 +125,12 @@ async function open(sockets: LocalSockets, options: SocketOptions): Promise<stri
   return apps.path;
 }
 
+/** Tells the servers that take writes that their requests may have waited through a pause. */
+export function notePause({ apps, redis }: LocalSockets, beganMs: number, endedMs: number): void {
+  apps?.stalls.paused(beganMs, endedMs);
+  redis?.stalls.paused(beganMs, endedMs);
+}
+
 /** A volume is mounted for an app to share, which would not find the socket anywhere else. */
 export function socketPathOf(local: Configuration["local"], log?: Log): string {
   const hasVolume = isInImage() && !process.env.XDG_RUNTIME_DIR && isMountPoint(systemDirectory);

@@ -6,6 +6,7 @@ import { isLeftOut } from "../core/peer-view.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { stampWallMs } from "../session/stamp.ts";
+import { mayBeOfWriter, writtenMsOf } from "../session/write-stamps.ts";
 import { backingService } from "./storage/backing-service.ts";
 
 /** The host that runs the replica: the driver, or a node of the simulator. */
@@ -69,6 +70,12 @@ export function sessionService(
     reachesAll: () => !replica.partitions.isAnyPartitioned,
     leavesOut: () => replica.peers.up().some((peer) => peer.phase === "ready" && isLeftOut(peer)),
     beginBatch: () => clock.beginBatch(),
+    monotonicMs: () => clock.now().monotonicMs,
+    isOfPeerSince: (stamp, sinceMs) => {
+      const { monotonicMs, wallMs } = clock.now();
+      const sinceWallMs = Math.floor(wallMs - (monotonicMs - sinceMs));
+      return !mayBeOfWriter(stamp, replica.writer.tag) && writtenMsOf(stamp) >= sinceWallMs;
+    },
     get: (id) => replica.sessions.get(id, clock.now()),
     read: (id, readsBack) => written(replica.sessions.read(id, clock.now(), readsBack)),
     create: (id, attributes, lifetime) =>

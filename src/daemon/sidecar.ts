@@ -31,6 +31,7 @@ import {
   closeLocalSockets,
   drainLocalSockets,
   type LocalSockets,
+  notePause,
   openLocalSockets,
   watchSockets,
 } from "./local-sockets.ts";
@@ -199,6 +200,7 @@ async function makeParts(
     },
     onEvent: (event) => handleEvent(parts, event, log),
     onCloned,
+    onPaused: (beganMs, endedMs) => notePause(sockets, beganMs, endedMs),
     onMoved: (address) => log.info("network_changed", { address }),
   });
   const disk = makeSessionDisk(configuration, driver, keys, log);

@@ -91,8 +91,8 @@ async function checkNetwork(
 async function checkPort(local: Configuration["local"]): Promise<void> {
   const address = redisPortOf(local);
   if (address === undefined) return;
-  const refuse = (socket: { destroy(): void }) => socket.destroy();
-  await (await listenOnLoopback(address, refuse, () => {})).close();
+  const onConnection = (socket: { destroy(): void }) => socket.destroy();
+  await (await listenOnLoopback(address, { onConnection, onTakeover() {} }, () => {})).close();
 }
 
 /** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */

@@ -75,6 +75,10 @@ export interface SessionService {
   lease(scopes: readonly LeaseScope[], done: (lease: Lease | undefined) => void): void;
   /** Several commands follow, which may share one reading of the clock. */
   beginBatch(): void;
+  /** The clock by which requests wait. Reading it detects a pause of this process. */
+  monotonicMs(): number;
+  /** Whether another node has made this stamp since that time of `monotonicMs`. */
+  isOfPeerSince(stamp: Stamp, sinceMs: number): boolean;
   get(id: string): SessionView | undefined;
   /** The same as it lies in the store, for replies. It is valid until the next call; see `Sessions.read`. */
   read(id: string, readsBack?: boolean): PackedView | undefined;

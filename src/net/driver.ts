@@ -33,6 +33,8 @@ export interface DriverOptions {
   readonly onEvent: (event: CoreEvent) => void;
   /** Another process has this one's boot id. Nothing more is sent under it. */
   readonly onCloned: () => void;
+  /** This process has not run between these two monotonic times. */
+  readonly onPaused: (beganMs: number, endedMs: number) => void;
   /** The sockets of this node were opened anew, possibly at another address. */
   readonly onMoved: (address: Address) => void;
 }
@@ -56,6 +58,7 @@ export class Driver implements Outbox {
   readonly #gate: Gate;
   readonly #onEvent: (event: CoreEvent) => void;
   readonly #onCloned: () => void;
+  readonly #onPaused: DriverOptions["onPaused"];
   readonly #pauses = new PauseDetector();
   #uplink: Uplink | undefined;
   #turn: NodeJS.Immediate | undefined;
@@ -85,6 +88,7 @@ export class Driver implements Outbox {
     this.#codec = new DatagramCodec(options.boot, options.cluster, options.keyring);
     this.#onEvent = options.onEvent;
     this.#onCloned = options.onCloned;
+    this.#onPaused = options.onPaused;
     const replicaOptions = {
       ...options.replica,
       boot: options.boot,
@@ -115,8 +119,10 @@ export class Driver implements Outbox {
   now(): Now {
     const machineMs = Date.now();
     const now = this.replica.time.at(performance.now(), machineMs);
+    const { lookedMs } = this.#pauses;
     const pausedMs = this.#pauses.look(now.monotonicMs, machineMs);
     if (pausedMs > 0 && this.#uplink !== undefined) {
+      this.#onPaused(lookedMs, now.monotonicMs);
       this.#gate.resumed();
       this.replica.resumed(pausedMs, now);
       this.wake();

@@ -15,6 +15,11 @@ export class PauseDetector {
   /** The monotonic clock begins with the process, which has yet to prove punctual. */
   #lateMs = 0;
 
+  /** The monotonic time of the last look. */
+  get lookedMs(): number {
+    return this.#monotonicMs;
+  }
+
   /** Returns the length of a pause since the last look, or 0. */
   look(monotonicMs: number, wallMs: number): number {
     const passedMs = Math.max(monotonicMs - this.#monotonicMs, wallMs - this.#wallMs);

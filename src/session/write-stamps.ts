@@ -20,6 +20,8 @@ import { type Stamp, stampsPerMs, stampTimeOf, stampWallMs, tagMax } from "./sta
 
 const visitTime = limits.oneVisitMs * stampsPerMs;
 const writerTags = limits.writerTagsMax;
+/** Writes do not count this far within a millisecond, so none of them has the stamp of a backdated one. */
+const backdatedCount = stampsPerMs / 2 - 1;
 
 /** The stamp that tells peers of a user's second visit. It loses against every real change. */
 export function visitStamp(begun: Stamp, tag: number): Stamp {
@@ -45,6 +47,12 @@ export function isOfLaterVisit({ time, tag }: Stamp, begun: Stamp): boolean {
 /** Whether a stamp may be of the boot with this tag. A conditional write keeps only part of the tag. */
 export function mayBeOfWriter({ tag }: Stamp, writer: number): boolean {
   return (tag - writer) % writerTags === 0;
+}
+
+/** When a value with this stamp was written, also if a conditional command has backdated it. */
+export function writtenMsOf({ time }: Stamp): number {
+  const isBackdated = time % stampsPerMs === backdatedCount;
+  return stampWallMs(time) + (isBackdated ? limits.conditionalBackdatedMs : 0);
 }
 
 /**
@@ -120,8 +128,7 @@ export function isConcurrentFloor({ tag }: Stamp): boolean {
  * has seen the replaced one has a later time. Returns undefined if the tag would overflow.
  */
 function backdatedStamp(replaced: Stamp, own: number, wallMs: number): Stamp | undefined {
-  // Writes do not count this far within a millisecond, so none of them has the same stamp.
-  const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
+  const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + backdatedCount;
   if (time > replaced.time) return { time, tag: own };
   const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
   const tag = replaced.tag + sinceMs * writerTags + (own % writerTags) + 1;

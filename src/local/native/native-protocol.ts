@@ -102,6 +102,7 @@ export class NativeProtocol implements Protocol, Caller {
       return 0;
     }
     this.#context.counters.requests += 1;
+    this.connection.arrivals.begin(this.input.offset);
     this.#lastVerb = request.verb;
     if ("id" in request) {
       this.role = "app";

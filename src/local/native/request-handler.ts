@@ -39,6 +39,7 @@ import { increment, lock } from "./atomic-commands.ts";
 import { BulkRequests } from "./bulk-requests.ts";
 import { type Caller, defer } from "./caller.ts";
 import type { Subscription } from "./change-feed.ts";
+import { isOvertaken, isPlainSave } from "./overtaken-saves.ts";
 import { Replies } from "./replies.ts";
 import {
   type Failure,
@@ -104,8 +105,10 @@ export class RequestHandler {
     this.#advance({
       request,
       caller,
+      sentMs: isPlainSave(request) ? caller.connection.arrivals.sentMsFor(request.id) : undefined,
       startMs: undefined,
       isLoaded: false,
+      hasStalled: undefined,
       hasLargeTurn: false,
       lease: undefined,
     });
@@ -113,6 +116,9 @@ export class RequestHandler {
 
   /** Takes a request one step further: to its next wait, or to its reply. `failure` has ended its last wait. */
   #advance(open: OpenRequest, failure?: Failure): void {
+    // A save gets the time of its checks as its stamp, so a stall after them cannot make it the latest.
+    if (open.sentMs !== undefined) this.#service.beginBatch();
+    if (open.hasStalled?.()) open.isLoaded = false;
     const wait = failure === undefined ? this.#waits.first(open) : undefined;
     if (wait !== undefined) {
       this.#wait(open, wait);
@@ -121,6 +127,7 @@ export class RequestHandler {
     const { request, caller, startMs, lease } = open;
     if (failure !== undefined) this.#refuseAfterWait(open, failure);
     else if (lease !== undefined) this.#runLeased(open, lease);
+    else if (this.#isOvertaken(open)) this.#refuseAfterWait(open, "overtaken");
     else if (isPlain(request)) this.#runPlain(request, caller, startMs);
     else this.#run(request, caller);
     if (open.hasLargeTurn) caller.connection.large.replyWritten();
@@ -129,15 +136,22 @@ export class RequestHandler {
   #wait(open: OpenRequest, wait: Wait): void {
     open.startMs ??= performance.now();
     open.isLoaded = false;
+    open.hasStalled = open.caller.connection.watchForStall();
     wait(open, (failure) => this.#advance(open, failure));
   }
 
-  #refuseAfterWait({ request, startMs }: OpenRequest, failure: Failure): void {
+  #isOvertaken({ request, caller, sentMs }: OpenRequest): boolean {
+    if (sentMs === undefined || !caller.connection.isOverdue(sentMs)) return false;
+    return isPlainSave(request) && isOvertaken(this.#service, request, sentMs);
+  }
+
+  #refuseAfterWait({ request, startMs }: OpenRequest, failure: Failure | "overtaken"): void {
     const { requestId } = request;
     const isLeased = "id" in request && !isPlain(request);
     if (isPlain(request)) this.#histogramOf(request).end(startMs);
     else if (isLeased) this.#histograms.leases.end(startMs);
     if (failure === "still_joining") this.refuse(requestId, "stillJoining");
+    else if (failure === "overtaken") this.refuse(requestId, "writeOvertaken");
     else if (failure === "no_lease") this.refuse(requestId, "leaseMissing");
     else if (isLeased && failure !== "cache_stale") {
       this.refuse(requestId, "leaseMissing", `nothing was done: ${doubts[failure]}`);
@@ -306,6 +320,7 @@ export class RequestHandler {
 
   #get(request: GetRequest, caller: Caller): void {
     const view = this.#service.read(request.id);
+    caller.connection.arrivals.shown([request.id]);
     if (this.#show(request, view) && view !== undefined) caller.subscription.read(request.id);
   }
 

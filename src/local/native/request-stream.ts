@@ -1,5 +1,5 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { FrameSplitter } from "../protocol/framing.ts";
+import { FrameSplitter, frameHeaderBytes } from "../protocol/framing.ts";
 import { limits } from "../protocol/limits.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
 import { decodeRequest } from "../protocol/request-decoder.ts";
@@ -20,11 +20,16 @@ const noBytes = Buffer.alloc(0);
 export class RequestStream {
   /** Counts the decoded requests that were large; see `LargeTransfers`. */
   largeRequests = 0;
+  /** Where the request that `next` has last returned begins, in bytes from the first one fed. */
+  offset = 0;
   readonly #decoded: (requests: Requests) => void;
   readonly #splitter: FrameSplitter;
   readonly #reader = new MsgpackReader();
   #ahead = none;
   #taken = 0;
+  /** The offsets of the requests that were decoded ahead. */
+  readonly #offsets: number[] = [];
+  #decodedBytes = 0;
 
   /** `decoded` is called with the requests that come next, if there are several. */
   constructor(
@@ -65,7 +70,11 @@ export class RequestStream {
    * requests are decoded ahead, this one included: as many as the caller is going to take.
    */
   next(countMax: number): Request | BadRequest | undefined {
-    if (this.#taken < this.#ahead.length) return this.#ahead[this.#taken++];
+    if (this.#taken < this.#ahead.length) {
+      this.offset = this.#offsets[this.#taken] as number;
+      return this.#ahead[this.#taken++];
+    }
+    this.offset = this.#decodedBytes;
     this.#ahead = none;
     this.#taken = 0;
     const first = this.#decodeOne();
@@ -76,6 +85,7 @@ export class RequestStream {
   #decodeBehind(first: Request | BadRequest, countMax: number): Request | BadRequest {
     const ahead = [first];
     while (ahead.length < countMax) {
+      this.#offsets[ahead.length] = this.#decodedBytes;
       const request = this.#decodeOne();
       if (request === undefined) break;
       ahead.push(request);
@@ -89,6 +99,7 @@ export class RequestStream {
   #decodeOne(): Request | BadRequest | undefined {
     const splitter = this.#splitter;
     if (!splitter.next()) return undefined;
+    this.#decodedBytes += frameHeaderBytes + splitter.end - splitter.start;
     this.#reader.reset(splitter.buffer, splitter.start, splitter.end);
     const request = decodeRequest(this.#reader);
     if (splitter.end - splitter.start > protocolLimits.smallRecordBytesMax) {

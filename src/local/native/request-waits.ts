@@ -15,10 +15,14 @@ export type PlainRequest = GetRequest | WriteRequest;
 export interface OpenRequest {
   readonly request: ServiceRequest;
   readonly caller: Caller;
+  /** Since when it has waited, also in the socket, if it is a plain save; see overtaken-saves.ts. */
+  readonly sentMs: number | undefined;
   /** When its first wait began, by `performance.now()`. */
   startMs: number | undefined;
   /** Whether its last wait has resolved the doubts about its sessions. */
   isLoaded: boolean;
+  /** Whether this process has stalled since the last wait began, which outdates what that has loaded. */
+  hasStalled: (() => boolean) | undefined;
   /** Whether it has the turn for a large reply; see `LargeTransfers`. */
   hasLargeTurn: boolean;
   lease: Lease | undefined;

@@ -181,6 +181,10 @@ export const refusals = {
     ErrorCode.notDone,
     "nothing was done, since the other nodes have not agreed in time: try again",
   ],
+  writeOvertaken: [
+    ErrorCode.notDone,
+    "nothing was written, since the write has waited for seconds, and another node may have saved the session meanwhile: read it again",
+  ],
   outcomeUncertain: [
     ErrorCode.uncertain,
     "the write may or may not take effect, since the other nodes have not confirmed it in time",

@@ -162,6 +162,8 @@ export const limits = {
   redisBareIdCharsMax: 64,
   /** A value of up to this size that is created with NX is no session: tower-sessions needs more for its id and expiry. */
   redisMarkerBytesMax: 24,
+  /** A session without values is no larger than this, even with the settings of its cookie. */
+  redisEmptySessionBytesMax: 1_024,
   /** A key with a shorter TTL is not taken for a session by its behaviour. */
   redisSessionTtlMsMin: 240_000,
   /** A longer value is not taken for the number of a rate limiter. */

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
+import { Arrivals } from "./arrivals.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ClientRole, Connections, Traffic } from "./connections.ts";
 import { LargeTransfers, type TransferQueues } from "./large-transfers.ts";
@@ -9,6 +10,7 @@ import type { ReplyBurst } from "./reply-burst.ts";
 import { ReplyGates } from "./reply-gates.ts";
 import type { SocketCounters } from "./socket-counters.ts";
 import { readChunks, readWaiting } from "./socket-reader.ts";
+import type { Stalls } from "./stalls.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 export type LogFields = Readonly<Record<string, string | number>>;
@@ -39,8 +41,6 @@ export interface Protocol {
   dismiss?(): void;
   /** Whether `release` would undo a request, if its reply may be lost. */
   readonly undoesLostReply?: boolean;
-  /** Whether a request that runs at once must know if its client has left; see `Connection.isInputOver`. */
-  readonly refusesAbandoned?: boolean;
   /** Called when the connection has closed. */
   release(): void;
 }
@@ -60,6 +60,9 @@ export interface ConnectionContext {
   readonly requestsPerTurnMax: number;
   readonly unsentBytesMax: number;
   readonly stalledMsMax: number;
+  readonly stalls: Stalls;
+  /** The monotonic clock of the node. Reading it reports a pause to `stalls`. */
+  readonly nowMs: () => number;
   log(event: string, fields: LogFields): void;
 }
 
@@ -78,6 +81,7 @@ export type DeferredReply = (wasHeld: boolean) => void;
 export class Connection {
   readonly large: LargeTransfers;
   readonly traffic: Traffic;
+  readonly arrivals: Arrivals;
   readonly #socket: Socket;
   readonly #context: ConnectionContext;
   readonly #protocol: Protocol;
@@ -112,6 +116,7 @@ export class Connection {
     this.#socket = socket;
     this.traffic = socket;
     this.#context = context;
+    this.arrivals = new Arrivals(context.stalls, context.nowMs);
     this.large = new LargeTransfers(this, context.largeTransfers, () => this.wake());
     this.#protocol = speak(this);
     readChunks(socket, (chunk) => this.#receive(chunk));
@@ -151,6 +156,21 @@ export class Connection {
   /** Whether the connection broke or was closed by either side while a reply was outstanding. */
   get mayHaveLostReply(): boolean {
     return this.#mayHaveLostReply;
+  }
+
+  /** Whether the client may have given up a request that has waited since then; see `Arrivals`. */
+  isOverdue(sentMs: number): boolean {
+    return this.#context.stalls.isOverdue(sentMs, this.#context.nowMs());
+  }
+
+  /** Returns a function that tells whether this process has stalled since this call. */
+  watchForStall(): () => boolean {
+    const { stalls, nowMs } = this.#context;
+    const { endedMs } = stalls;
+    return () => {
+      nowMs();
+      return stalls.endedMs !== endedMs;
+    };
   }
 
   /** Schedules a turn. Events are not written at once, as one change may concern many clients. */
@@ -316,15 +336,10 @@ export class Connection {
     if (this.#state === "ended") return;
     const { busyPoll, connections, counters } = this.#context;
     const protocol = this.#protocol;
-    const lastMs = this.heardMs;
     this.heardMs = performance.now();
-    const isLate = this.heardMs - lastMs >= limits.localLateRequestMs;
+    this.arrivals.received(chunk.length);
     const mustWait = this.#state === "paused" || this.#isYielding || protocol.isBlocked;
-    const mayBeAbandoned = isLate && protocol.refusesAbandoned && !mustWait;
     protocol.input.feed(chunk);
-    // Node would report a close that follows the request only after the request has run.
-    if (mayBeAbandoned && readWaiting(this.#socket, (rest) => protocol.input.feed(rest)))
-      this.#clientEnded();
     if (mustWait) this.#limitInput();
     else if (this.#isCostly || this.#isBatching() || this.#socket.destroyed) this.#continue(true);
     else {
@@ -339,7 +354,7 @@ export class Connection {
 
   readonly #takeTurn = (): void => {
     if (this.#state !== "open") return;
-    if (this.#socket.isPaused() && !this.large.blocksInput) this.#socket.resume();
+    if (this.#socket.isPaused() && !this.large.blocksInput) this.#resumeInput();
     if (!this.#isBatching()) {
       this.#serve();
       return;
@@ -390,11 +405,11 @@ export class Connection {
   #continue(more: boolean): void {
     if (this.#state !== "open") return;
     this.#isYielding = more || this.#held.length > 0;
-    if (this.large.blocksInput) this.#socket.pause();
+    if (this.large.blocksInput) this.#pauseInput();
     if (!this.#canBuffer()) {
       this.#state = "paused";
       this.#context.counters.clientsPaused += 1;
-      this.#socket.pause();
+      this.#pauseInput();
     } else if (this.#isYielding) {
       this.#limitInput();
       this.wake();
@@ -403,7 +418,17 @@ export class Connection {
 
   /** Stops reading while much input is buffered. For less, the system calls are not worth it. */
   #limitInput(): void {
-    if (this.#protocol.input.unread > limits.localUnreadBytesMax) this.#socket.pause();
+    if (this.#protocol.input.unread > limits.localUnreadBytesMax) this.#pauseInput();
+  }
+
+  #pauseInput(): void {
+    this.arrivals.paused();
+    this.#socket.pause();
+  }
+
+  #resumeInput(): void {
+    this.arrivals.resumed();
+    this.#socket.resume();
   }
 
   /** Writes held replies and events. Returns false if backpressure blocks further requests. */

@@ -32,7 +32,11 @@ export async function listenOnInherited(
   }
   const server = createServer({ allowHalfOpen: true }, options.onConnection);
   let isClosed = false;
-  const listen = () => (isClosed ? undefined : listenOn(server, inherited));
+  const listen = async (): Promise<void> => {
+    if (isClosed) return;
+    options.onTakeover();
+    await listenOn(server, inherited);
+  };
   // A late failure is left unhandled, so that it ends the process as an early one does.
   if (opening === undefined) await listen();
   else void opening.then(listen);

@@ -27,8 +27,22 @@ export const limits = {
   inheritedRefusalMs: 2_000,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
-  /** A request after this much silence may have waited through a stall until its client gave up. */
-  localLateRequestMs: 1_000,
+  /** A request that has waited through a pause of this length is overdue; see overtaken-writes.ts. */
+  localStallMsMin: 2_000,
+  /**
+   * Any request is overdue after this time, the shortest timeout in the guides. A request that only
+   * waits for a new coordinator, or for the end of a start, stays below it.
+   */
+  localOverdueMs: 4_000,
+  /** Even the smallest requests of a session library fill a socket only with more than this. */
+  localBacklogBytesMin: 4_096,
+  /** How long a client may take to send what its full socket had held back; see `Arrivals`. */
+  localBacklogMs: 1_000,
+  /** The reads that a connection remembers meanwhile. */
+  localBacklogReadsMax: 16_384,
+  /** The resolution of the times at which requests have arrived, and how many a connection keeps. */
+  localArrivalStepMs: 10,
+  localArrivalsMax: 1_024,
   /** How long a sidecar that stops lets requests finish, and how often it checks on them. */
   drainMsMax: 3_000,
   drainCheckMs: 5,

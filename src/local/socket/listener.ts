@@ -16,6 +16,8 @@ export interface ListenerOptions {
   readonly path: string;
   readonly access: SocketAccess;
   readonly onConnection: (socket: Socket) => void;
+  /** Called when the connections that have waited at an inherited socket are about to be accepted. */
+  readonly onTakeover: () => void;
   readonly log: (event: string, fields: Readonly<Record<string, string | number>>) => void;
 }
 

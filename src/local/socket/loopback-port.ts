@@ -1,9 +1,9 @@
 import { once } from "node:events";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server } from "node:net";
 import { OperatorError } from "../../base/operator-error.ts";
 import { type InheritedSockets, listenOn } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
-import type { Listening } from "./listener.ts";
+import type { ListenerOptions, Listening } from "./listener.ts";
 
 export interface PortAddress {
   /** A numeric loopback address, or "localhost" for both 127.0.0.1 and ::1. */
@@ -21,7 +21,7 @@ const withoutIpv6 = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EPROTONOSUPPORT"]
  */
 export async function listenOnLoopback(
   { host, port }: PortAddress,
-  onConnection: (socket: Socket) => void,
+  { onConnection, onTakeover }: Pick<ListenerOptions, "onConnection" | "onTakeover">,
   onAcceptFailed: (code: string) => void,
   inherited?: InheritedSockets,
 ): Promise<Listening> {
@@ -34,8 +34,10 @@ export async function listenOnLoopback(
     const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
     try {
       const backlog = limits.localAcceptQueueMax;
-      if (held[at] !== undefined) await listenOn(server, held[at]);
-      else await once(server.listen({ host: address, port, backlog }), "listening");
+      if (held[at] !== undefined) {
+        onTakeover();
+        await listenOn(server, held[at]);
+      } else await once(server.listen({ host: address, port, backlog }), "listening");
     } catch (cause) {
       const { code = "unknown" } = cause as NodeJS.ErrnoException;
       if (servers.length > 0 && withoutIpv6.has(code)) continue;

@@ -42,22 +42,20 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
 }
 
 /**
- * Synchronously reads what has arrived since the event loop last polled. Returns true if that ends
- * with EOF, which the socket still reports later. The socket is non-blocking, and the kernel's buffer
- * is smaller than the bound.
+ * Synchronously reads what has arrived since the event loop last polled. The socket is non-blocking,
+ * and the kernel's buffer is smaller than the bound.
  */
-export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): boolean {
+export function readWaiting(socket: Socket, receive: (chunk: Buffer) => void): void {
   const descriptor = (socket as unknown as SocketInternals)._handle?.fd ?? -1;
   for (let total = 0, bytes = 0; total < limits.smallFrameBytesMax; total += bytes) {
     try {
       bytes = readSync(descriptor, incoming);
     } catch {
-      return false;
+      return;
     }
-    if (bytes === 0) return true;
+    if (bytes === 0) return;
     receive(copyIncoming(bytes));
   }
-  return false;
 }
 
 function copyIncoming(bytes: number): Buffer {

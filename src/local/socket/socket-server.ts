@@ -15,6 +15,7 @@ import type { Drain } from "./recent-keys.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
 import type { SocketCounters } from "./socket-counters.ts";
+import { Stalls } from "./stalls.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
 export interface SocketOptions {
@@ -39,19 +40,23 @@ export interface SocketOptions {
   readonly heldBytesMax?: number;
 }
 
+type SocketService = Pick<SessionService, "replicate" | "backing" | "monotonicMs">;
+
 /** A local socket with its connections. A subclass supplies the protocol. */
 export abstract class SocketServer<Counters extends SocketCounters> {
   readonly path: string;
   readonly counters: Counters;
   readonly clientsMax: number;
   readonly connections: Connections;
+  /** The node reports its pauses here. */
+  readonly stalls = new Stalls();
   protected readonly listeners: Listening[] = [];
   readonly #options: SocketOptions;
   readonly #context: ConnectionContext;
   #closing: Promise<void> | undefined;
 
   constructor(
-    options: SocketOptions & { readonly service: Pick<SessionService, "replicate" | "backing"> },
+    options: SocketOptions & { readonly service: SocketService },
     counters: Counters,
     output: OutputBuffer,
   ) {
@@ -75,6 +80,8 @@ export abstract class SocketServer<Counters extends SocketCounters> {
       requestsPerTurnMax: options.requestsPerTurnMax ?? limits.localRequestsPerTurnMax,
       unsentBytesMax: options.unsentBytesMax ?? limits.localUnsentBytesMax,
       stalledMsMax,
+      stalls: this.stalls,
+      nowMs: () => service.monotonicMs(),
       largeTransfers: {
         requests: new TransferQueue(stalledMsMax, (next) => whenReplicated(service, next)),
         replies: new TransferQueue(stalledMsMax),
@@ -94,6 +101,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
       path: this.path,
       access: this.#options.access ?? ownerAndGroup,
       onConnection: (socket) => this.accept(socket),
+      onTakeover: () => this.tookOver(),
       log: this.#context.log,
     };
     const inherited = this.#options.inherited?.takePath(this.path);
@@ -104,12 +112,18 @@ export abstract class SocketServer<Counters extends SocketCounters> {
     return this;
   }
 
+  /** A socket that a supervisor has held is about to be served. */
+  protected tookOver(): void {
+    this.stalls.tookOver(this.#context.nowMs());
+  }
+
   accept(socket: Socket): void {
     this.connections.add(this.connect(socket, (made) => this.speak(made)));
   }
 
   /** Creates a connection that does not count against the client limit yet. */
   protected connect(socket: Socket, speak: (on: Connection) => Protocol): Connection {
+    this.stalls.accepted();
     return new Connection(socket, this.#context, speak);
   }
 

@@ -29,6 +29,11 @@ export class UserHistory {
     return this.#logout === "acknowledged";
   }
 
+  /** Stamps count in whole milliseconds. */
+  hasSavedSince(ms: number): boolean {
+    return this.#saves.some(({ ranMs }) => ranMs >= ms - 1);
+  }
+
   note(line: string): void {
     if (this.#log.push(line) > 10) this.#log.shift();
   }

@@ -1,4 +1,5 @@
 import { largeSessions } from "./large-session-bugs.ts";
+import { stalls } from "./stall-bugs.ts";
 import { startingNodes } from "./starting-node-bugs.ts";
 import { causesOfEndings } from "./why-bugs.ts";
 
@@ -296,7 +297,7 @@ const sockets: readonly PlantedBug[] = [
   {
     name: "sockets: a rule ignores the value under a shared prefix",
     file: "local/redis/sessions/late-saves.ts",
-    find: "isLate &&= !rules.isOtherUse(key, content);",
+    find: "&& !rules.isOtherUse(key, content)",
     replace: "",
     why: "an app's next login is dropped",
     test: "unit/local/redis/sessions/shared-prefixes",
@@ -2293,5 +2294,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...logins,
   ...largeSessions,
   ...startingNodes,
+  ...stalls,
   ...causesOfEndings,
 ];

@@ -2,11 +2,13 @@
  * Users log in, save and log out on one to three servers with disks and default limits, while exactly
  * one thing goes wrong. No failure case excuses anything here: no acknowledged logout may be undone,
  * no acknowledged save lost, and no server that is well may refuse a request. Only the crash of a
- * single server may lose the saves that were waiting for its disk.
+ * single server may lose the saves that were waiting for its disk. A stalled server may refuse only a
+ * save whose user has saved elsewhere meanwhile.
  *
  * Afterwards all sidecars are restarted as planned, which shows what the disks have kept.
  */
 import { Prng } from "../../../src/base/prng.ts";
+import { Verb } from "../../../src/local/protocol/messages.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { limits } from "../../support/limits.ts";
 import { type Naming, namings } from "../../support/replica/naming.ts";
@@ -49,6 +51,8 @@ const lifetime = { idleMs: undefined, absoluteMs: undefined };
 const browsers = 12;
 /** The longest wait for a node to stop, or to be ready. */
 const patienceMs = 120_000;
+/** After the timeout of the stores for Node, a user gives a save up and goes on at any server. */
+const saveTimeoutMs = 5_000;
 
 type Action = "log in" | "read" | "save" | "log out";
 
@@ -61,6 +65,7 @@ export class OneFault {
   readonly #users: UserHistory[] = [];
   /** The hosts that may fail requests: those that are stopping, down, stalled or starting. */
   readonly #unwell = new Set<DiskHost>();
+  #stall: { readonly host: DiskHost; readonly beganMs: number } | undefined;
   #isBrowsing = true;
   #openRequests = 0;
   /** Users are quick around the start and the end of a fault, where the races are. */
@@ -106,6 +111,7 @@ export class OneFault {
       this.#pass(faultMs);
       host.setFull(false);
     } else if (fault === "stall") {
+      this.#stall = { host, beganMs: this.#cluster.nowMs };
       host.stall(faultMs, oneOf(this.#prng, [20, 256, 10_000]));
       this.#pass(faultMs);
     } else {
@@ -185,19 +191,31 @@ export class OneFault {
     });
   }
 
+  /** Whether a save has waited through a stall during which its user has saved on another server. */
+  #isOvertaken(host: DiskHost, user: UserHistory, sentMs: number): boolean {
+    const stall = this.#stall;
+    if (stall?.host !== host || this.#options.faultMs < limits.localStallMsMin) return false;
+    return sentMs < stall.beganMs + this.#options.faultMs && user.hasSavedSince(stall.beganMs);
+  }
+
   #send(host: DiskHost, user: UserHistory, action: Action, then = () => {}): void {
-    const [cluster, { id }] = [this.#cluster, user];
-    const [sentMs, wasUnwell] = [cluster.nowMs, this.#unwell.has(host)];
+    const cluster = this.#cluster;
+    const { id } = user;
+    const sentMs = cluster.nowMs;
+    const wasUnwell = this.#unwell.has(host);
     const value = `v${this.#values++}`;
     const attributes = [{ name: "value", value }];
     const what = `${action} ${value} on ${host.node.index} at ${sentMs.toFixed(1)}`;
     let isApplied = false;
+    let isGivenUp = false;
+    let isAnswered = false;
     let ranMs = sentMs;
     const command = (service: SessionService) => {
       ranMs = cluster.nowMs;
       if (action === "log in") isApplied = service.create(id, attributes, lifetime).applied;
-      else {
-        user.note(`${what} runs at ${cluster.nowMs.toFixed(1)}`);
+      else user.note(`${what} runs at ${cluster.nowMs.toFixed(1)}`);
+      // Nobody sees what a request reads after its user has given it up.
+      if (action !== "log in" && !isGivenUp) {
         user.judge(service.get(id)?.attributes[0]?.value);
         this.judged.reads += 1;
       }
@@ -207,9 +225,12 @@ export class OneFault {
     };
     const replied = (reply: Reply) => {
       const isDone = reply === "done";
+      isAnswered = true;
       this.#openRequests -= 1;
+      if (isGivenUp) return;
       user.note(`${action} ${value} ${reply} at ${cluster.nowMs.toFixed(1)}`);
-      const mayFail = wasUnwell || this.#unwell.has(host);
+      const isOvertaken = action === "save" && this.#isOvertaken(host, user, sentMs);
+      const mayFail = wasUnwell || this.#unwell.has(host) || isOvertaken;
       hold(isDone || mayFail, "one-fault-stays-where-it-is", () => `${what}: ${reply}`);
       if (isApplied) user.saved(value, ranMs, isDone ? cluster.nowMs : Number.POSITIVE_INFINITY);
       if (action === "log out" && reply !== "refused") user.loggedOut(isDone);
@@ -217,7 +238,26 @@ export class OneFault {
       else if (action !== "read") this.judged[action === "log out" ? "logouts" : "saves"] += 1;
       then();
     };
+    // The save may still take effect, but it is older than all that its user saves from now on.
+    const giveUp = () => {
+      if (isAnswered || !host.node.isPaused) return;
+      isGivenUp = true;
+      user.note(`${what} is given up at ${cluster.nowMs.toFixed(1)}`);
+      user.saved(value, ranMs, Number.POSITIVE_INFINITY);
+      this.judged.unanswered += 1;
+      then();
+    };
     this.#openRequests += 1;
-    host.request(id, action === "read" ? "read" : "write", command, replied);
+    if (action === "save") cluster.at(sentMs + saveTimeoutMs, giveUp);
+    const patch = {
+      verb: Verb.patch,
+      requestId: 1,
+      id,
+      set: attributes,
+      unset: [],
+      ack: undefined,
+    };
+    const save = action === "save" ? patch : undefined;
+    host.request(id, action === "read" ? "read" : "write", command, replied, save);
   }
 }

@@ -6,8 +6,11 @@ import type { Replica } from "../../../src/core/replica.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog } from "../../../src/disk/disk-log.ts";
 import type { Members } from "../../../src/disk/member-file.ts";
+import { isOvertaken } from "../../../src/local/native/overtaken-saves.ts";
+import type { PatchRequest } from "../../../src/local/protocol/requests.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import type { Past } from "../../../src/protocol/frames.ts";
+import { limits } from "../../support/limits.ts";
 import { MemoryDisk } from "../../support/replica/memory-disk.ts";
 import { virtualService } from "../../support/replica/virtual-service.ts";
 import type { VirtualCluster, VirtualNode } from "../../support/virtual-cluster.ts";
@@ -58,6 +61,7 @@ export class DiskHost {
     destroys: [],
   };
   #run: Run | undefined;
+  #stalledMs = 0;
   #awakeMs = 0;
 
   /** A start takes `readMs` to read the disk. */
@@ -119,6 +123,7 @@ export class DiskHost {
 
   /** Like SIGSTOP: both clocks go on, and `queuedMax` datagrams fit into the socket's buffer. */
   stall(ms: number, queuedMax: number): void {
+    this.#stalledMs = this.#cluster.nowMs;
     this.#awakeMs = this.#cluster.nowMs + ms;
     this.node.pause(ms, "both", queuedMax);
   }
@@ -127,26 +132,40 @@ export class DiskHost {
     this.#files.bytesMax = isFull ? this.#files.bytes : Number.POSITIVE_INFINITY;
   }
 
-  /** Runs a command about one session as the local sockets do. A write waits for all peers. */
+  /**
+   * Runs a command about one session as the local sockets do. A write waits for all peers. `save` is
+   * the request that stands for the command, if that is a plain save.
+   */
   request(
     id: string,
     need: "read" | "write",
     command: (service: SessionService) => void,
     onReply: (reply: Reply) => void,
+    save?: PatchRequest,
   ): void {
     const run = this.#run;
     if (run === undefined || !this.isListening) return void onReply("refused");
     const { service, open } = run;
     const reply = (how: Reply) => void (open.delete(reply) && onReply(how));
     open.add(reply);
-    this.#after(run, 0, () =>
+    const sentMs = this.node.isPaused ? this.#stalledMs : this.#cluster.nowMs;
+    const resolve = () => {
+      const beganMs = this.#cluster.nowMs;
       service.resolve([id], "read", (doubt) => {
         if (doubt !== undefined || !this.isListening) return reply("refused");
+        if (this.#hasStalledSince(beganMs)) return resolve();
+        if (save && this.#hasStalledSince(sentMs) && isOvertaken(service, save, sentMs))
+          return reply("refused");
         command(service);
         if (need === "read") reply("done");
         else if (!service.replicate(ackOfAll, () => reply("done"))) reply("uncertain");
-      }),
-    );
+      });
+    };
+    this.#after(run, 0, resolve);
+  }
+
+  #hasStalledSince(ms: number): boolean {
+    return ms < this.#awakeMs && this.#awakeMs - this.#stalledMs >= limits.localStallMsMin;
   }
 
   /** Runs a step of this process later, and not while it stalls. */

@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
 import type { ReplicaOptions } from "../../../src/core/replica.ts";
-import { startServer } from "../../../src/local/native/server.ts";
+import { type LocalServer, startServer } from "../../../src/local/native/server.ts";
 import { originOf } from "../../../src/local/redis/sessions/record-origins.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { socketPathFor } from "../client/local-server.ts";
@@ -39,12 +39,14 @@ export async function virtualSidecars(t: TestContext, replica: Partial<ReplicaOp
     t.mock.timers.tick(ms);
   };
   const sockets: string[] = [];
+  const servers: LocalServer[] = [];
   for (const node of cluster.nodes) {
     const service = virtualService(cluster, node, () => void setImmediate(pass, 2));
     const path = socketPathFor(t);
     const server = await startServer({ path, service });
     t.after(() => server.close());
     sockets.push(path);
+    servers.push(server);
   }
-  return { sockets, pass, cluster };
+  return { sockets, servers, pass, cluster };
 }

@@ -65,6 +65,7 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
       onFailure: () => {},
     },
     onEvent: () => {},
+    onPaused: () => {},
     onCloned: () => {
       cloned = true;
     },

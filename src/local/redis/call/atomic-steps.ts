@@ -15,6 +15,8 @@ import { type Call, type Command, isWrite, keysOf, markInUse, mayWait } from "./
 export interface Queued {
   readonly command: Command;
   readonly args: Arguments;
+  /** The database that the transaction has selected at this point. */
+  readonly keyspace: Keyspace;
   /** The ids of the records that may hold its keys. */
   readonly ids: readonly string[];
 }
@@ -38,7 +40,7 @@ export function* queuedOf({
   for (const args of client.transaction?.queue ?? []) {
     const command = runner.find(args) as Command;
     if (command.name === "select") keyspace = databases.get(args.integer(1) ?? -1) ?? keyspace;
-    yield { command, args, ids: keyspace.idsOf(keysOf(command, args)) };
+    yield { command, args, keyspace, ids: keyspace.idsOf(keysOf(command, args)) };
   }
 }
 
@@ -128,7 +130,7 @@ function pagedAt(keyspace: Keyspace, id: string): Paged | undefined {
   return pageGroupsOf(keyspace.keys, held).length > 0 ? { held, kind } : undefined;
 }
 
-function deletesKeys({ name }: Command): boolean {
+export function deletesKeys({ name }: Command): boolean {
   return name === "del" || name === "unlink";
 }
 

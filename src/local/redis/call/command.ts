@@ -154,6 +154,11 @@ export interface Command {
   readonly skipsLease?: (call: Call) => boolean;
   /** If the command only deletes its key on the condition that it has a value, returns that value. */
   readonly releasedToken?: (args: Arguments) => string | undefined;
+  /**
+   * What it overwrites if it has no condition: the fields that it names, or each key with the value in
+   * this argument and in every second one after it. See overtaken-commands.ts.
+   */
+  readonly replaces?: "fields" | { readonly valueAt: number };
   /** Whether it needs no stored value, and so may run while the backing store is down. */
   readonly isWholeSave?: (call: Call, isLeased: boolean) => boolean;
   readonly run: (call: Call) => void;

@@ -3,7 +3,7 @@ import type { Held } from "../../../core/commands/key-commands.ts";
 import type { InUseMarks } from "../../../core/store/eviction/records-in-use.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Value } from "../../../session/record.ts";
-import { compareStamps } from "../../../session/stamp.ts";
+import { compareStamps, laterStamp, type Stamp } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { treePrefix } from "../keyspace/key-ids.ts";
 import type { CollectionVerdict, CollectionWrite, Keyspace } from "../keyspace/keyspace.ts";
@@ -111,6 +111,14 @@ export class Collection {
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
+  }
+
+  /** The stamp of the last write or removal of an item, before the command's own changes. */
+  stampOf(item: string): Stamp {
+    const name = nameOfItem(this.#kind, item);
+    return this.#pagesFor(name)
+      .map((page) => page.stampOf(name))
+      .reduce(laterStamp);
   }
 
   /** `count`, `all` and `sorted` do not include the command's own changes. */
@@ -256,14 +264,19 @@ export class Collection {
   #holders(name: string): readonly Page[] {
     // A write asks for an item's value and then puts it. Only a change of that item moves it.
     if (this.#found?.name === name) return this.#found.holders;
+    const holders = this.#pagesFor(name).filter((page) => page.bytesOf(name) > 0);
+    if (holders.length > 1) holders.sort((a, b) => compareStamps(b.stampOf(name), a.stampOf(name)));
+    this.#found = { name, holders };
+    return holders;
+  }
+
+  /** Returns the pages in which an item of this name can lie. */
+  #pagesFor(name: string): Page[] {
     this.#trim();
     const pages = [this.#top];
     for (const id of this.#chain) pages.push(this.#page(id));
     for (const tree of this.#trees) pages.push(...this.#path(tree, name));
-    const holders = pages.filter((page) => page.bytesOf(name) > 0);
-    if (holders.length > 1) holders.sort((a, b) => compareStamps(b.stampOf(name), a.stampOf(name)));
-    this.#found = { name, holders };
-    return holders;
+    return pages;
   }
 
   #path(tree: string, name: string): Page[] {

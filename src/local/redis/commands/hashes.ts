@@ -66,7 +66,13 @@ function length({ reply }: Call, value: Value = ""): void {
   reply.integer(rawOf(value).length);
 }
 
-const writesFields = { ...writesKey, list: listOfPairs, items: () => [2, 2] as const, isWholeSave };
+const writesFields = {
+  ...writesKey,
+  list: listOfPairs,
+  items: () => [2, 2] as const,
+  isWholeSave,
+  replaces: "fields",
+} as const;
 
 export const hashCommands: readonly Command[] = [
   { name: "hset", arity: -4, ...writesFields, lease: "forCount", run: set(true) },

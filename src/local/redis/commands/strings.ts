@@ -238,19 +238,36 @@ const append: Run = (call) => {
 };
 
 const writesPairs = { access: "write", keys: [1, -1, 2] } as const;
+const replacesValue = { replaces: { valueAt: 2 } } as const;
+const savesWithTime = { ...writesKey, isWholeSave: () => true, replaces: { valueAt: 3 } } as const;
 const listOfPairs: Command["list"] = () => ({ first: 1, step: 2 });
 
 export const stringCommands: readonly Command[] = [
   { name: "get", arity: 2, ...readsKey, run: get },
-  { name: "set", arity: -3, ...writesKey, conditionsAt: 3, isWholeSave, run: set },
-  { name: "setex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("EX") },
-  { name: "psetex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("PX") },
+  {
+    name: "set",
+    arity: -3,
+    ...writesKey,
+    ...replacesValue,
+    conditionsAt: 3,
+    isWholeSave,
+    run: set,
+  },
+  { name: "setex", arity: 4, ...savesWithTime, run: setWithTime("EX") },
+  { name: "psetex", arity: 4, ...savesWithTime, run: setWithTime("PX") },
   { name: "setnx", arity: 3, ...updatesKey, run: setMany(true) },
   { name: "getset", arity: 3, ...updatesKey, run: getAndSet },
   { name: "getdel", arity: 2, ...removesKey, lease: "always", run: reading(getAndDelete) },
   { name: "getex", arity: -2, ...writesKey, run: getAndExpire },
   { name: "mget", arity: -2, access: "read", keys: allKeys, list: listOfKeys, run: getMany },
-  { name: "mset", arity: -3, ...writesPairs, list: listOfPairs, run: setMany(false) },
+  {
+    name: "mset",
+    arity: -3,
+    ...writesPairs,
+    ...replacesValue,
+    list: listOfPairs,
+    run: setMany(false),
+  },
   { name: "msetnx", arity: -3, ...writesPairs, lease: "always", run: setMany(true) },
   { name: "strlen", arity: 2, ...readsKey, run: getLength },
   { name: "getrange", arity: 4, ...readsKey, run: getRange },

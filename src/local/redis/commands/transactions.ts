@@ -16,6 +16,7 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import { childrenOf } from "../keyspace/pages.ts";
 import { attributesOf, isCollection, type Slot } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
+import { hasOvertakenCommand } from "./overtaken-commands.ts";
 
 /** Returns undefined if the key has no pages. */
 function indexOf(
@@ -60,12 +61,14 @@ function exec(call: Call): void {
   }
   const refusal = refusalOfQueued(call);
   if (!transaction.isBroken && refusal === undefined) prepareTransaction(call);
+  const isOvertaken = !transaction.isBroken && refusal === undefined && hasOvertakenCommand(call);
   client.transaction = undefined;
   const isStale = isChanged(call);
   client.watched.clear();
   if (transaction.isBroken) reply.refuse("transactionAborted");
   else if (refusal !== undefined) reply.refuse(refusal);
   else if (isStale) reply.nullArray();
+  else if (isOvertaken) reply.refuse("writeOvertaken");
   else {
     reply.array(transaction.queue.length);
     client.readSet.atOnce(() => {

@@ -24,8 +24,6 @@ export function writeString(call: Call, slot: Slot, write: StringRequest): Outco
   const { lostLocks } = call.sessions;
   const { key } = slot;
   if (write.expiresAtMs === pastMs) return void deleteKey(call, key);
-  const lock = client.connection.isInputOver ? client.takenLock : undefined;
-  if (lock !== undefined && lostLocks.refusesAbandoned(lock, keyspace, key)) return "lockLost";
   if (mayAskForLock(key, write)) return takeLock(call, slot, write);
   const isSave = command.isWholeSave !== undefined && !write.isNew;
   if (isSave && lostLocks.refuses(client, keyspace, slot, write.value)) return "lockLost";

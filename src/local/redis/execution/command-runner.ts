@@ -163,8 +163,13 @@ export class CommandRunner implements Runner {
   }
 
   #wait(call: Call, wait: Wait): void {
+    const hasStalled = call.client.connection.watchForStall();
     const resume: Resume = (failure) => {
       unblock(call.client);
+      // A write gets the time of this check as its stamp, so a stall after it cannot make it the latest.
+      call.service.beginBatch();
+      // What peers have answered before a stall is outdated.
+      if (hasStalled()) call.isLoaded = false;
       if (failure === undefined) return this.#advance(call);
       if (!this.#releasesLock(call)) this.#refuse(call, failure);
       releaseRecords(call.client);

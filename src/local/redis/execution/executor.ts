@@ -5,6 +5,7 @@ import { lostIds } from "../call/atomic-steps.ts";
 import { type Call, isWrite, markInUse } from "../call/command.ts";
 import { LeaseNeeded } from "../call/lease-needed.ts";
 import { IndexPending, KeyTooLarge } from "../collections/indexes.ts";
+import { isOvertaken } from "../commands/overtaken-commands.ts";
 import { flushesId } from "../keyspace/key-ids.ts";
 import { PageMissing } from "../keyspace/pages.ts";
 import { limits } from "../limits.ts";
@@ -83,7 +84,11 @@ export class Executor {
           "ERR with a backing store, this command is not allowed in MULTI or a script",
         );
       } else if (call.isQueued && lostIds(call).length > 0) reply.refuse("keysDoNotFit");
-      else command.run(call);
+      else if (!call.isQueued && isOvertaken(call)) reply.refuse("writeOvertaken");
+      else {
+        command.run(call);
+        if (command.access === "read") call.client.connection.arrivals.shown(call.ids);
+      }
       calls.end(startMs);
       return undefined;
     } catch (error) {

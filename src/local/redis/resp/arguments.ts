@@ -13,6 +13,8 @@ const keptMax = 256;
  */
 export class Arguments {
   count = 0;
+  /** Where a client's command begins, in bytes from the start of its connection. */
+  offset = 0;
   #buffer: Native<Buffer> = Buffer.alloc(0) as Native<Buffer>;
   /** The command starts here, and all offsets are relative to it. */
   #base = 0;
@@ -69,6 +71,7 @@ export class Arguments {
     const copy = new Arguments();
     copy.locate(Buffer.from(this.#buffer.subarray(this.#base, this.#base + this.bytes)), 0);
     copy.count = this.count;
+    copy.offset = this.offset;
     copy.#starts = this.#starts.slice(0, this.count);
     copy.#ends = this.#ends.slice(0, this.count);
     return copy;

@@ -54,6 +54,7 @@ export class CommandStream {
   #fault: string | undefined;
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
+  #fedBytes = 0;
 
   /** `onBatch` is called before the first of the commands that were parsed at once. */
   constructor(onBatch: () => void = () => {}) {
@@ -88,6 +89,7 @@ export class CommandStream {
   /** The chunk is read in place and must not change until `next` has returned undefined. */
   feed(chunk: Buffer): void {
     const { unread } = this;
+    this.#fedBytes += chunk.length;
     if (unread === 0) {
       this.#buffer = chunk;
       this.#isOwn = false;
@@ -157,6 +159,7 @@ export class CommandStream {
     while (this.#fault === undefined && this.#position < this.#end) {
       if (this.#expected === 0) {
         current.clear();
+        current.offset = this.#fedBytes - (this.#end - this.#position);
         if (this.#buffer[this.#position] !== star) {
           if (!this.#readInline()) break;
           if (current.count > 0) return this.#complete(current);

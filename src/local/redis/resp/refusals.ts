@@ -66,6 +66,8 @@ export const refusals = {
   backingUnavailable: "TRYAGAIN nothing was done: the backing store has not answered",
   backlogFull: "OOM nothing was written: too many changes wait for the backing store",
   leaseMissing: "TRYAGAIN nothing was done: the coordinator or too many nodes are out of reach",
+  writeOvertaken:
+    "TRYAGAIN nothing was done: the write has waited for seconds, and another node may have changed the key meanwhile",
   lockLost:
     "ERR nothing was written: the client has lost its session lock, and another request may have saved",
   databaseInvalid: "ERR DB index is out of range",

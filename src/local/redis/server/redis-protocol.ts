@@ -13,7 +13,6 @@ import { CommandStream } from "../resp/command-stream.ts";
 import type { Refusal } from "../resp/refusals.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { kindOfName, treatments } from "../sessions/kinds/record-kinds.ts";
-import { isReleaseSent } from "../sessions/lock-state.ts";
 import { ReadSet } from "../sessions/read-set.ts";
 import { isHttp, type Logins } from "./logins.ts";
 import type { RefusedCommands } from "./refused-commands.ts";
@@ -111,6 +110,7 @@ export class RedisProtocol extends ClientState implements Protocol {
     const isLarge = args.bytes > protocolLimits.smallRecordBytesMax;
     this.#hasLargeCommand ||= isLarge;
     this.#context.counters.requests += 1;
+    this.connection.arrivals.begin(args.offset);
     this.awaitsGrant &&= this.connection.holdsReplies;
     this.#context.reply.command = args;
     const keyspace = this.#context.databases.get(this.database);
@@ -147,24 +147,6 @@ export class RedisProtocol extends ClientState implements Protocol {
 
   get undoesLostReply(): boolean {
     return this.awaitsGrant;
-  }
-
-  /**
-   * A save that a stall has left behind is refused only if its client is known to have gone:
-   * 1. The save and the client's close both wait in the socket, and Node reports the close one turn later.
-   * 2. After a stall the save normally waits for peers, so the close is seen in time.
-   * 3. An unreachable backing store ends that wait at once, so the connection has to read ahead.
-   *
-   * The stall alone can make the backing store unreachable: a bridge that has stalled too is restarted.
-   */
-  get refusesAbandoned(): boolean {
-    const lock = this.takenLock;
-    // Only a client that knows of its lock saves under it.
-    if (lock === undefined || this.awaitsGrant) return false;
-    // A client that has sent its release saves without a lock, as it could with Redis.
-    if (isReleaseSent(lock)) return false;
-    // Without a backing store, the save waits for peers until the close has been reported.
-    return lock.keyspace.keys.isCache;
   }
 
   release(): void {

@@ -60,8 +60,11 @@ export class RedisServer extends SocketServer<RedisCounters> {
     if (port === undefined) return this;
     try {
       const onFailed = (code: string) => log?.("accept_failed", { port: port.port, code });
-      const accept = (socket: Socket) => this.acceptOnPort(socket);
-      this.listeners.push(await listenOnLoopback(port, accept, onFailed, inherited));
+      const handlers = {
+        onConnection: (socket: Socket) => this.acceptOnPort(socket),
+        onTakeover: () => this.tookOver(),
+      };
+      this.listeners.push(await listenOnLoopback(port, handlers, onFailed, inherited));
     } catch (error) {
       await this.close();
       throw error;

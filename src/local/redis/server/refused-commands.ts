@@ -43,7 +43,7 @@ type Ordinary =
 /** These end the connection, or come with a state of the node that `doctor` shows anyway. */
 type Noticed =
   | ("protocolError" | "clientsTooMany" | "stillJoining" | "leaseMissing" | "lockLost")
-  | ("backingUnavailable" | "backlogFull" | "peersSilent" | "partlyDone")
+  | ("backingUnavailable" | "backlogFull" | "peersSilent" | "partlyDone" | "writeOvertaken")
   | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
 
 /**

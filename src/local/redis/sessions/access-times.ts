@@ -18,6 +18,10 @@ const tomcatFields: readonly string[] = ["session:thisAccessedTime", "session:la
 /** Redisson gives a key this much more time than its session. */
 const tomcatGraceMs = 60_000;
 
+export function isAccessTime(field: string): boolean {
+  return field === accessField || tomcatFields.includes(field);
+}
+
 /** Returns the names of the access times, if these fields set some that peers can do without. */
 export function accessNamesOf(
   held: Held,

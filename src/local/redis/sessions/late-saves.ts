@@ -24,6 +24,11 @@ export interface Writer {
   readonly client: { readonly readSet: ReadSet };
 }
 
+interface Lateness {
+  /** The time since the logout, if the write may also be a new login. */
+  readonly sinceLogoutMs: number | undefined;
+}
+
 export class LateSaves {
   readonly #rules: LogoutRules;
   readonly #dropped: DroppedWrites;
@@ -38,11 +43,24 @@ export class LateSaves {
    * `content` is the value of a string, or the fields written to a hash.
    */
   drops(writer: Writer, slot: Slot, content?: Value | readonly Change[]): boolean {
+    const late = this.#judge(writer, slot, content);
+    if (late !== undefined)
+      this.#dropped.note(this.#rules.matchOf(slot.key), slot.key, late.sinceLogoutMs);
+    return late !== undefined;
+  }
+
+  /** Whether `drops` would drop the write. */
+  isLate(writer: Writer, slot: Slot, content: Value | readonly Change[]): boolean {
+    return this.#judge(writer, slot, content) !== undefined;
+  }
+
+  /** Returns undefined if the write is not late. */
+  #judge(writer: Writer, slot: Slot, content?: Value | readonly Change[]): Lateness | undefined {
     const { id, key, held, kind } = slot;
     const { keys } = writer.keyspace;
     const { readSet } = writer.client;
     const rules = this.#rules;
-    if (readSet.isReplacing(key)) return false;
+    if (readSet.isReplacing(key)) return undefined;
     let logoutTime = isTombstone(held) ? held.record.life.stamp.time : undefined;
     if (held === undefined) logoutTime = keys.droppedTombstoneTime(id);
     let isLate = false;
@@ -58,9 +76,7 @@ export class LateSaves {
       // A write long after the logout is probably a new login, of which `DroppedWrites` warns.
       if (!readSet.holdsOldSession(key)) sinceLogoutMs = keys.nowMs() - stampWallMs(logoutTime);
     }
-    isLate &&= !rules.isOtherUse(key, content);
-    if (isLate) this.#dropped.note(rules.matchOf(key), key, sinceLogoutMs);
-    return isLate;
+    return isLate && !rules.isOtherUse(key, content) ? { sinceLogoutMs } : undefined;
   }
 
   /**

@@ -13,17 +13,16 @@
 import { notePrefix, stringName, versionName } from "../../../base/stored-names.ts";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { type Value, valueBytesOf } from "../../../session/record.ts";
-import type { SessionService } from "../../service.ts";
 import type { Log } from "../keyspace/databases.ts";
 import { hashOf, idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { lockMark, type Slot, valueIn } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import { emptyText, rawOf, storedValue } from "../resp/stored-value.ts";
+import { isEmptySession } from "./empty-sessions.ts";
 import { patternOf } from "./key-patterns.ts";
 import { hasLapsed } from "./lock-keys.ts";
 import { isOfRequest, isReleaseSent, mayHaveLapsed, type TakenLock } from "./lock-state.ts";
-import type { LogoutRules } from "./logout-rules.ts";
 import { lockOfPhpSession } from "./php-locks.ts";
 import type { ReadSet } from "./read-set.ts";
 import { storedLock } from "./stored-locks.ts";
@@ -35,24 +34,13 @@ interface Client {
 
 /** The version of a session that does not exist. */
 const missing = "";
-/** A session without values, in the formats `php`, `php_serialize` and `igbinary`. */
-const emptySessions = ["", "a:0:{}", "\0\0\0\x02\x14\0"].map((raw) => storedValue(raw));
 
 export class LostLocks {
-  readonly #service: SessionService;
-  readonly #rules: LogoutRules;
   /** The stamp time at which this sidecar has started. */
   readonly #startTime: number;
   readonly #log: Log | undefined;
 
-  constructor(
-    service: SessionService,
-    rules: LogoutRules,
-    startTime: number,
-    log: Log | undefined,
-  ) {
-    this.#service = service;
-    this.#rules = rules;
+  constructor(startTime: number, log: Log | undefined) {
     this.#startTime = startTime;
     this.#log = log;
   }
@@ -71,34 +59,6 @@ export class LostLocks {
       : [noteIdOf(keyspace, key), idOf(keyspace.database, lockKey)];
   }
 
-  /**
-   * Whether a write whose client has gone has to be refused. It may have waited through a stall, so it
-   * is refused if its key is the session of this lock, and another holder may have saved meanwhile.
-   */
-  refusesAbandoned(
-    taken: Pick<TakenLock, "key" | "token">,
-    keyspace: Keyspace,
-    key: string,
-  ): boolean {
-    // The lock protects only its session.
-    if (key === taken.key || key !== this.#rules.sessionOfLock(taken.key)) return false;
-    const lock = storedLock({ keyspace, key: taken.key, token: taken.token })?.record;
-    // The lock was released or has expired, or another request has taken it.
-    if (lock === undefined) return true;
-    // After a stall this node has asked its peers for the session, but not for the lock. So only the
-    // session can show that another request has had the lock meanwhile.
-    const id = idOf(keyspace.database, key);
-    const session = keyspace.keys.lookUp(id, false)?.record;
-    // If the backing store has failed, this node has asked nobody, and any request may have saved.
-    if (session === undefined) return this.#service.backing?.isUsable(id) === false;
-    // No other request can have taken a lock that has not lapsed.
-    if (!hasLapsed(lock, keyspace.keys)) return false;
-    const saved = (session.attribute(stringName) ?? session.life).stamp;
-    const locked = lock.life.stamp;
-    // Another node has saved the session since the lock was taken.
-    return saved.tag !== locked.tag && saved.time > locked.time;
-  }
-
   /** Whether this save has to be refused, which it logs. */
   refuses(client: Client, keyspace: Keyspace, session: Slot, value: Value): boolean {
     const seen = this.#versionOfLoser(client, keyspace, session);
@@ -106,7 +66,7 @@ export class LostLocks {
     // The session has merely expired.
     if (session.kind === undefined && session.held?.record.life.alive !== false) return false;
     // A save that empties the session is a logout itself, and goes through like a deletion.
-    if (seen !== missing && emptySessions.includes(value)) return false;
+    if (seen !== missing && isEmptySession(value)) return false;
     if (session.held !== undefined && valueIn(session.held.record, stringName) === value)
       return false;
     this.#log?.("save_refused", { keys: patternOf(session.key) });

@@ -25,6 +25,7 @@ export interface SessionOptions {
 export class Sessions {
   readonly rules: LogoutRules;
   readonly judge: WriteJudge;
+  readonly lateSaves: LateSaves;
   readonly reads: SharedReads;
   readonly dropped: DroppedWrites;
   readonly endedByOperator: EndedByOperator;
@@ -41,13 +42,9 @@ export class Sessions {
     this.dropped = dropped;
     this.reads = { rules, misses, dropped, sinceTime };
     this.endedByOperator = new EndedByOperator(service.keys, dropped);
-    this.judge = new WriteJudge(
-      rules,
-      new LateSaves(rules, dropped),
-      this.endedByOperator,
-      isLocal,
-    );
+    this.lateSaves = new LateSaves(rules, dropped);
+    this.judge = new WriteJudge(rules, this.lateSaves, this.endedByOperator, isLocal);
     this.locks = new HeldLocks(service);
-    this.lostLocks = new LostLocks(service, rules, sinceTime, options.log);
+    this.lostLocks = new LostLocks(sinceTime, options.log);
   }
 }

@@ -1,22 +1,13 @@
 /** No session lock outlives its request because a node has stalled or doubts its memory. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import type { Socket } from "node:net";
-import { hostname } from "node:os";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { limits } from "../../../../../src/local/socket/limits.ts";
 import { FakeSocket } from "../../../../support/client/fake-socket.ts";
-import { socketPathFor } from "../../../../support/client/local-server.ts";
 import { idOf } from "../../../../support/generators/session-id.ts";
-import { freeTcpPort } from "../../../../support/processes/free-port.ts";
-import { RedisClient } from "../../../../support/redis/redis-client.ts";
 import { encodeCommand } from "../../../../support/redis/redis-replies.ts";
-import { serveRedis } from "../../../../support/redis/served-redis.ts";
 import { virtualRedis } from "../../../../support/redis/virtual-redis.ts";
 import { MemoryBacking } from "../../../../support/replica/memory-backing.ts";
-import { eventually } from "../../../../support/until.ts";
 
 const session = `PHPREDIS_SESSION:${idOf(1)}`;
 const lock = `${session}_LOCK`;
@@ -145,22 +136,6 @@ test("a lock is released by its token, and only by that, while the backing store
   for (const { node } of sides) assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
 
-test("asking whether a lock is lost reads nothing from the backing store", async (t) => {
-  const backing = new MemoryBacking();
-  const { cluster, sides, two } = virtualRedis(t, {}, { backing });
-  const { databases, sessions } = sides[1].server.parts;
-  const isLost = () =>
-    sessions.lostLocks.refusesAbandoned({ key: lock, token: "token" }, databases.get(0), session);
-  assert.equal(await two(...take), "+OK");
-  cluster.advance(1_000);
-  const { reads } = backing;
-  assert.equal(isLost(), true, "the session is unknown");
-  cluster.advance(1_000);
-  assert.equal(backing.reads, reads);
-  assert.equal(await two("GET", session), null);
-  assert.equal(isLost(), false, "nobody has saved it");
-});
-
 for (const [name, key, release, isAtOnce] of [
   ["DEL of a client's session lock", lock, ["DEL", lock], true],
   ["DELIFEQ of a client's session lock", lock, ["DELIFEQ", lock, "token"], true],
@@ -198,72 +173,3 @@ test("a release that the peer has lost is sent again before the next heartbeat",
   await pass(30);
   assert.equal(node.replica.sessions.get(lock, node.now), undefined);
 });
-
-const abandoned = {
-  hasLeft: true,
-  hasDied: false,
-  isCache: true,
-  release: [] as string[][],
-  isPiped: false,
-  bytesInTime: 0,
-};
-const byItself = (...release: string[][]) => ({ ...abandoned, release });
-const lateSaves = [
-  ["is refused if its client has left", abandoned, "later"],
-  ["is refused if its worker has died", { ...abandoned, hasDied: true }, "later"],
-  ["is refused if its start came in time", { ...abandoned, bytesInTime: 20 }, "later"],
-  ["runs if its client waits", { ...abandoned, hasLeft: false }, "stalled"],
-  ["runs after its own DEL", byItself(["DEL", lock]), "stalled"],
-  ["is refused in one pipeline with its own DEL", { ...abandoned, isPiped: true }, "later"],
-  ["runs after its own DEL of several keys", byItself(["DEL", "other", lock]), "stalled"],
-  ["runs after its own DEL in MULTI", byItself(["MULTI"], ["DEL", lock], ["EXEC"]), "stalled"],
-  ["runs on a node without a backing store", { ...abandoned, isCache: false }, "stalled"],
-] as const;
-
-for (const way of ["socket", "port"]) {
-  for (const [
-    name,
-    { hasLeft, hasDied, isCache, release, isPiped, bytesInTime },
-    kept,
-  ] of lateSaves) {
-    test(`a late save without its lock ${name}, on the ${way}`, async (t) => {
-      const [path, password] = [socketPathFor(t), "a password of the port"];
-      const port = { host: "127.0.0.1", port: await freeTcpPort(), password };
-      const { server, service } = await serveRedis(t, { path, port });
-      Object.assign(service.keys, { isCache });
-      const stalled = await RedisClient.connect(way === "port" ? port.port : path);
-      const later = await RedisClient.connect(path);
-      t.after(() => [stalled, later].map((client) => client.close()));
-      if (way === "port") await stalled.ask("AUTH", password);
-      const worker = hasDied ? spawn("cat") : undefined;
-      t.after(() => worker?.kill());
-      const token = worker ? `${hostname()}|${worker.pid}` : "token";
-      // The later request only renews the session, so lost-locks.ts has no reason to refuse.
-      await later.ask("SET", session, "later");
-      assert.equal(await stalled.ask(...take.with(2, token)), "+OK");
-      await stalled.ask("GET", session);
-      if (worker) {
-        worker.kill();
-        await once(worker, "exit");
-        server.parts.sessions.locks.renew();
-      }
-      for (const command of release) await stalled.ask(...command);
-      await later.ask("DEL", lock);
-      await later.ask("SET", session, "later");
-      const commands = [...(isPiped ? [["DEL", lock]] : []), ["SETEX", session, "1440", "stalled"]];
-      const bytes = Buffer.concat(commands.map((command) => encodeCommand(command)));
-      // The reply shows that the server has also read what follows the PING.
-      stalled.write(Buffer.concat([encodeCommand(["PING"]), bytes.subarray(0, bytesInTime)]));
-      assert.equal(await stalled.next(), "+PONG");
-      const now = performance.now.bind(performance);
-      t.mock.method(performance, "now", () => now() + limits.localLateRequestMs);
-      // The server shares this thread, so it finds the save and the close waiting, as after a stall.
-      const { requests } = server.counters;
-      stalled.write(bytes.subarray(bytesInTime));
-      if (hasLeft) stalled.close();
-      const hasRun = async () => server.counters.requests >= requests + commands.length;
-      await eventually(hasRun, "the save has run");
-      assert.equal(await later.ask("GET", session), kept);
-    });
-  }
-}
