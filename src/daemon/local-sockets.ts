@@ -85,9 +85,11 @@ async function open(sockets: LocalSockets, options: SocketOptions): Promise<stri
     // A client must be paused before it takes the whole buffer budget, or it would be dropped.
     unsentBytesMax: socketLimits.localUnsentBytesMax / sharers,
   };
+  const ofApps = shared();
   const apps = await startServer({
     ...forApps,
-    service: hold?.around(shared(), localLimits.startHoldNativeMs) ?? shared(),
+    service: hold?.around(ofApps, localLimits.startHoldWriteMs) ?? ofApps,
+    forReads: hold?.around(ofApps),
     opening: options.opening,
     trackedMax,
     path: socketPathOf(local, log),

@@ -9,8 +9,11 @@ export const limits = {
   /** For how long after its start a node holds commands instead of refusing them; see `StartHold`. */
   startHoldMs: 3_000,
   startRetryMs: 10,
-  /** A native request is not repeated after this time, so that it ends within a client's timeout. */
-  startHoldNativeMs: 250,
+  /**
+   * A Node app's write or lock is not repeated after this time, so that it ends within its client's
+   * timeout. Otherwise a write that was reported as failed could run after a later logout.
+   */
+  startHoldWriteMs: 250,
   /** A key that is charged more is no lock, however it was written. */
   lockBytesMax: 512,
   /** Requests over a limit are counted for so many patterns, found in so much of each key. */

@@ -83,6 +83,11 @@ export class StartHold {
       const isMissing = (given: Parameters<typeof done>[0]) => given === undefined;
       repeat((ended) => service.lease(scopes, ended), isMissing, done);
     };
-    return { ...service, check, resolve, lease };
+    const searchOwner: SessionService["searchOwner"] = (query, visit, done) => {
+      if (!this.isOn) return service.searchOwner(query, visit, done);
+      const isUnknown = (outcome: Parameters<typeof done>[0]) => outcome === "unknown";
+      repeat((ended) => service.searchOwner(query, visit, ended), isUnknown, done);
+    };
+    return { ...service, check, resolve, lease, searchOwner };
   }
 }

@@ -21,6 +21,7 @@ import { type Caller, defer } from "./caller.ts";
 import { limits } from "./limits.ts";
 import { listWithPeers } from "./owner-list.ts";
 import type { Replies } from "./replies.ts";
+import type { Services } from "./request-waits.ts";
 
 type Failure = ScanFailure | RefusalReason;
 
@@ -29,12 +30,14 @@ const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true
 /** Handles the requests that concern many sessions, and so may need peers or the backing store. */
 export class BulkRequests {
   readonly #service: SessionService;
+  readonly #forReads: SessionService;
   readonly #writer: MsgpackWriter;
   readonly #replies: Replies;
   readonly #storedLists = new StoredLists();
 
-  constructor(service: SessionService, writer: MsgpackWriter, replies: Replies) {
+  constructor({ service, forReads }: Services, writer: MsgpackWriter, replies: Replies) {
     this.#service = service;
+    this.#forReads = forReads;
     this.#writer = writer;
     this.#replies = replies;
   }
@@ -53,7 +56,7 @@ export class BulkRequests {
       else
         this.#listInTurn(request, caller, (done) => this.#storedLists.list(backing, query, done));
     } else if (isOfOwner && (isThorough ? service.needsOwnerSearch() : !service.knowsAll())) {
-      this.#listInTurn(request, caller, (done) => listWithPeers(service, query, done));
+      this.#listInTurn(request, caller, (done) => listWithPeers(this.#forReads, query, done));
     } else write(this.#listMemory(query));
   }
 

@@ -47,6 +47,7 @@ import {
   type OpenRequest,
   type PlainRequest,
   RequestWaits,
+  type Services,
   type Wait,
 } from "./request-waits.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -78,17 +79,18 @@ export class RequestHandler {
 
   /** `verbs`: the only ones that it handles; by default all. */
   constructor(
-    service: SessionService,
+    services: Services,
     writer: MsgpackWriter,
     counters: ServerCounters,
     histograms: Waits,
     verbs?: ReadonlySet<Verb>,
   ) {
+    const { service } = services;
     this.#service = service;
     this.#writer = writer;
     this.#replies = new Replies(service, writer, counters, histograms);
-    this.#bulk = new BulkRequests(service, writer, this.#replies);
-    this.#waits = new RequestWaits(service);
+    this.#bulk = new BulkRequests(services, writer, this.#replies);
+    this.#waits = new RequestWaits(services);
     this.#histograms = histograms;
     this.#verbs = verbs;
   }

@@ -33,11 +33,19 @@ export type Failure = Doubt | "no_lease" | "still_joining";
 /** Starts to wait, and calls `resume` once, where the request's reply may be written. */
 export type Wait = (open: OpenRequest, resume: (failure?: Failure) => void) => void;
 
+/** A starting node holds reads for longer than writes, since a late read does no harm; see `StartHold`. */
+export interface Services {
+  readonly service: SessionService;
+  readonly forReads: SessionService;
+}
+
 export class RequestWaits {
   readonly #service: SessionService;
+  readonly #forReads: SessionService;
 
-  constructor(service: SessionService) {
+  constructor({ service, forReads }: Services) {
     this.#service = service;
+    this.#forReads = forReads;
   }
 
   /** The ordered list of waits. It returns the first that the request needs, and allocates nothing if it needs none. */
@@ -63,6 +71,11 @@ export class RequestWaits {
     return needsAll && !service.knowsAll();
   }
 
+  #serviceFor(request: ServiceRequest): SessionService {
+    const isRead = request.verb === Verb.get || request.verb === Verb.list || isCount(request);
+    return isRead ? this.#forReads : this.#service;
+  }
+
   #isLargeRead({ verb, id }: PlainRequest): boolean {
     return verb === Verb.get && this.#service.keys.isLarge(id);
   }
@@ -73,9 +86,9 @@ export class RequestWaits {
   }
 
   /** A search without an owner ends with the join, or when a read would give up. */
-  readonly #forJoin: Wait = ({ caller }, resume) => {
+  readonly #forJoin: Wait = ({ request, caller }, resume) => {
     const answer = defer(caller, 0);
-    const service = this.#service;
+    const service = this.#serviceFor(request);
     const ended = () => answer(() => resume(service.knowsAll() ? undefined : "still_joining"));
     service.searchOwner({ owner: undefined }, () => {}, ended);
   };
@@ -97,13 +110,19 @@ export class RequestWaits {
     const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
     return (open, resume) => {
       const { caller } = open;
-      const bytes = valueBytesOf(request);
+      const bytes = limits.localWaitingBytes + valueBytesOf(request);
       caller.waitingBytes += bytes;
-      resolveThenRun(this.#service, caller.connection, ids, needOf(request), (failure) => {
-        caller.waitingBytes -= bytes;
-        open.isLoaded = true;
-        resume(failure);
-      });
+      resolveThenRun(
+        this.#serviceFor(request),
+        caller.connection,
+        ids,
+        needOf(request),
+        (failure) => {
+          caller.waitingBytes -= bytes;
+          open.isLoaded = true;
+          resume(failure);
+        },
+      );
     };
   }
 }

@@ -15,6 +15,8 @@ import { ServerCounters } from "./server-counters.ts";
 
 export interface ServerOptions extends Omit<SocketOptions, "directClientsMax"> {
   readonly service: SessionService;
+  /** The service whose waits the requests use that only read. By default it is `service`. */
+  readonly forReads?: SessionService | undefined;
   /** The only verbs that are served; by default all. */
   readonly verbs?: ReadonlySet<Verb>;
   /** The counters of another server to go on with; by default it has its own. */
@@ -31,7 +33,7 @@ export class LocalServer extends SocketServer<ServerCounters> {
   readonly #context: NativeContext;
 
   constructor(options: ServerOptions) {
-    const { service, counters = new ServerCounters() } = options;
+    const { service, forReads = service, counters = new ServerCounters() } = options;
     const writer = new MsgpackWriter();
     super(options, counters, writer);
     this.#context = {
@@ -41,7 +43,13 @@ export class LocalServer extends SocketServer<ServerCounters> {
       feed: new ChangeFeed(service, counters, options.trackedMax ?? limits.trackedMax, (events) =>
         this.connections.grew(events * socketLimits.localEventBytes),
       ),
-      handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
+      handler: new RequestHandler(
+        { service, forReads },
+        writer,
+        counters,
+        this.waits,
+        options.verbs,
+      ),
       versions: options.versions ?? sidecarVersions,
       // A socket that serves only some verbs gets no sessions, and may be open to more users.
       requestBytesMax: options.verbs

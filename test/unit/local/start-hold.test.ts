@@ -1,10 +1,18 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { connect } from "../../../src/client/connect.ts";
+import {
+  closeLocalSockets,
+  type LocalSockets,
+  openLocalSockets,
+} from "../../../src/daemon/local-sockets.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 import { limits } from "../../../src/local/limits.ts";
 import { startRedisServer } from "../../../src/local/redis/server/redis-server.ts";
 import type { SessionService } from "../../../src/local/service.ts";
 import { StartHold } from "../../../src/local/start-hold.ts";
 import { socketPathFor } from "../../support/client/local-server.ts";
+import { load } from "../../support/configuration-sources.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 import { LoneReplica } from "../../support/replica/lone-replica.ts";
 import { loneService } from "../../support/replica/lone-service.ts";
@@ -56,6 +64,46 @@ for (const [commands, expected] of cases) {
     assert.match(JSON.stringify(await reply), /LOADING/);
   });
 }
+
+test("a node that starts holds a Node app's reads, and soon refuses its writes [slow]", async (t) => {
+  const lone = new LoneReplica();
+  lone.settle();
+  let isReady = false;
+  const doubt = () => (isReady ? undefined : "joining");
+  const service: SessionService = {
+    ...loneService(lone),
+    knowsAll: () => isReady,
+    check: doubt,
+    resolve: (_ids, _need, done) => done(doubt()),
+    searchOwner: (_query, _visit, done) => done(isReady ? "all" : "unknown"),
+    needsOwnerSearch: () => !isReady,
+    lease: (_scopes, done) => done(undefined),
+  };
+  const hold = new StartHold(service.knowsAll);
+  t.after(() => hold.end());
+  const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
+  const local = { ...load().configuration.local, socket: socketPathFor(t) };
+  const log = createLog({ level: "error", write: () => {}, now: Date.now });
+  const socket = await openLocalSockets(sockets, { local, service, hold, log });
+  t.after(() => closeLocalSockets(sockets));
+  const client = await connect({ socket, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  const outcomes = (calls: Promise<unknown>[]) =>
+    Promise.all(calls.map((call) => call.catch((error) => error.code)));
+
+  const lists = [client.list(), client.list({ owner: "ada" })];
+  const sizes = lists.map(async (page) => (await page).sessions.length);
+  const reads = outcomes([client.get("a"), client.count(), ...sizes]);
+  const writes = await outcomes([
+    client.patch("a", { set: { cart: 1 } }),
+    client.destroy("a"),
+    client.destroyAll({ owner: "ada" }),
+    client.increment("n", "count"),
+  ]);
+  assert.deepEqual(writes, [...Array(3).fill("SESSIONCAST_UNAVAILABLE"), "SESSIONCAST_NOT_DONE"]);
+  isReady = true;
+  assert.deepEqual(await reads, [undefined, 0, 0, 0]);
+});
 
 test("the hold begins again with the search, as after a pause of the process", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
