@@ -14,7 +14,8 @@ import { ErrorCode } from "../local/protocol/messages.ts";
  *   lost. A write may have taken effect.
  * - `SESSIONCAST_TIMEOUT`: no reply came in time. A write may have taken effect, or may still do
  *   so.
- * - `SESSIONCAST_NOT_DONE`: an atomic call changed nothing, and is safe to retry.
+ * - `SESSIONCAST_NOT_DONE`: an atomic call, or a write that had waited for seconds, changed nothing.
+ *   It is safe to retry.
  * - `SESSIONCAST_UNCERTAIN`: an atomic call may or may not have taken effect.
  * - `SESSIONCAST_CLOSED`: `close()` was called.
  */

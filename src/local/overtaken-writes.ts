@@ -6,8 +6,8 @@
  * 3. The sidecar wakes. The old save would get the present time as its stamp, and erase both.
  *
  * So an _overdue_ write, which has waited that long (socket/stalls.ts), is refused if it is _overtaken_:
- * it would replace a value that another node has changed meanwhile. A closed connection would show less,
- * since many clients keep theirs after a timeout.
+ * it would replace a value that another node has changed meanwhile. It is not enough to look for a closed
+ * connection, since many clients keep theirs after a timeout.
  *
  * Each protocol says which of its writes replace values. Those that may be logouts always run.
  */

@@ -160,7 +160,9 @@ export class Connection {
 
   /** Whether the client may have given up a request that has waited since then; see `Arrivals`. */
   isOverdue(sentMs: number): boolean {
-    return this.#context.stalls.isOverdue(sentMs, this.#context.nowMs());
+    const nowMs = this.#context.nowMs();
+    if (this.wasClosedByClient && nowMs - sentMs >= limits.localGivenUpMs) return true;
+    return this.#context.stalls.isOverdue(sentMs, nowMs);
   }
 
   /** Returns a function that tells whether this process has stalled since this call. */

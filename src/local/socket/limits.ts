@@ -34,6 +34,8 @@ export const limits = {
    * waits for a new coordinator, or for the end of a start, stays below it.
    */
   localOverdueMs: 4_000,
+  /** The same once its client has closed the connection, as the Node client does at its default timeout. */
+  localGivenUpMs: 1_000,
   /** Even the smallest requests of a session library fill a socket only with more than this. */
   localBacklogBytesMin: 4_096,
   /** How long a client may take to send what its full socket had held back; see `Arrivals`. */

@@ -51,7 +51,7 @@ function site(t: TestContext, options: Partial<ClusterOptions> = {}) {
     await elsewhere(text);
     cluster.advance(1_000);
   };
-  return { cluster, stalled, send, reply, elsewhere, stall, prepare };
+  return { cluster, stalled, socket, send, reply, elsewhere, stall, prepare };
 }
 
 const refused = "-TRYAGAIN";
@@ -114,6 +114,19 @@ test("a write runs after a shorter pause", async (t) => {
   send("SET k old");
   assert.equal(await reply(), "+OK");
 });
+
+for (const [pauseMs, expected] of [
+  [limits.localGivenUpMs / 2, "+OK"],
+  [limits.localGivenUpMs, refused],
+] as const) {
+  test(`after a pause of ${pauseMs} ms, the write of a client that has closed gets ${expected}`, async (t) => {
+    const { socket, send, reply, stall } = site(t);
+    await stall("SET k new", pauseMs);
+    send("SET k old");
+    socket.emit("end");
+    assert.equal(await reply(), expected);
+  });
+}
 
 test("a refused write runs when its client sends it again", async (t) => {
   const { send, reply, stall } = site(t);
