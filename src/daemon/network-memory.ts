@@ -61,13 +61,14 @@ export class NetworkMemory {
       readPlace(file, new BlockOpener(new Keyring(keys.material), identity)),
       delay(limits.networkReadMsMax, undefined, { ref: false }),
     ]);
-    if (memory.#isAuto) memory.preference = memory.#before;
+    if (memory.#isAuto && memory.#before?.link) memory.preference = memory.#before;
     return memory;
   }
 
   /**
    * Call it once the sockets are open. A file with another name, address or port may have been copied
-   * with an image. Its members are ignored, since that copy may be meant to stay apart from them.
+   * with an image. Its members are ignored, since that copy may be meant to stay apart from them. And
+   * if the original was alone, that does not show that the copy is.
    */
   start(running: Running): void {
     const { node, port, driver } = running;
@@ -77,7 +78,7 @@ export class NetworkMemory {
     if (before?.node === node && before.host === this.#host() && before.port === port) {
       const { roster, evidence } = driver.replica;
       roster.recall(before.members.filter(({ address }) => address !== own));
-      evidence.mayHaveUnknownMembers &&= before.members.some(({ isLeftRunning }) => isLeftRunning);
+      evidence.startsInPlace(!before.members.some(({ isLeftRunning }) => isLeftRunning));
       driver.wake();
     }
     // Among several networks, `auto` has only guessed by the routes, until a peer confirms it.
@@ -112,11 +113,12 @@ export class NetworkMemory {
 
   /** Writes the file if its content has changed. */
   async save(): Promise<void> {
-    if (!this.#store || !this.#running || !this.preference) return;
+    if (!this.#store || !this.#running) return;
     const { node, port, driver, holdsLock } = this.#running;
     if (this.#store.isLocked && !holdsLock()) return;
     const members = driver.replica.roster.members();
-    const { link } = this.preference;
+    // A node that has only guessed its interface needs the file too, to know its place again.
+    const link = this.preference?.link ?? "";
     await writePlace(this.#store.file, { node, host: this.#host(), port, link, members });
   }
 

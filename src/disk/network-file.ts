@@ -11,7 +11,7 @@ export interface Place {
   readonly host: string;
   /** The configured port. */
   readonly port: number;
-  /** The interface that `auto` prefers. */
+  /** The interface that `auto` prefers, or "" if it has none yet. */
   readonly link: string;
   readonly members: readonly KnownMember[];
 }

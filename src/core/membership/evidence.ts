@@ -50,8 +50,11 @@ export class Evidence {
   readonly #discovery: Discovery;
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
-  /** Whether this node is on a network, and does not remember that it left no member running. */
-  mayHaveUnknownMembers: boolean;
+  readonly #isOnNetwork: boolean;
+  /** Whether this node has the name, address and port of its last run. A clone has other ones. */
+  #isInPlace = false;
+  /** Whether the files that this node has started from say that no member was left running. */
+  #wasAlone = false;
   #survivors: readonly Survivor[] = [];
   #lastRunEndMs = 0;
   #resumesAlone = false;
@@ -68,7 +71,7 @@ export class Evidence {
     this.#discovery = discovery;
     this.#discoveryMs = options.discoveryMs ?? limits.discoveryMsDefault;
     this.#nodesMin = options.nodesMin ?? 1;
-    this.mayHaveUnknownMembers = options.isOnNetwork ?? false;
+    this.#isOnNetwork = options.isOnNetwork ?? false;
   }
 
   start(nowMs: number): void {
@@ -87,13 +90,20 @@ export class Evidence {
     return !this.#hasConcluded && this.#survivors.length > 0;
   }
 
+  /** Reports that the last run had this node's name, address and port, and whether it was alone. */
+  startsInPlace(wasAlone: boolean): void {
+    this.#isInPlace = true;
+    this.#wasAlone ||= wasAlone;
+  }
+
   /**
    * Reports that this node's last run was serving alone `agoMs` ago, and that its disk is complete.
    * If that was a moment ago, the node goes on as it would have without the stop or the crash: it
-   * waits for no silent member, and merges with each one that turns up.
+   * waits for no silent member, and merges with each one that turns up. In another place the disk
+   * may be a copy whose original still runs, so the node first listens as long as a new one.
    */
   servedAlone(agoMs: number): void {
-    this.mayHaveUnknownMembers = false;
+    this.#wasAlone = true;
     // The disk is told only at intervals, so a crash may have come that much later.
     this.#resumesAlone = agoMs >= 0 && agoMs < limits.aloneResumeMsMax + limits.aloneNoteMsMax;
   }
@@ -196,9 +206,15 @@ export class Evidence {
   /** The time from which this node may conclude that no ready member has sessions. */
   searchedMs(): number {
     if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
-    if (this.#resumesAlone) return this.#startedMs;
+    if (this.#resumesAlone) return this.#isInPlace ? this.#startedMs : this.#listenedMs();
     if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs();
-    const mayBeFound = this.mayHaveUnknownMembers || this.#discovery.seeds.areConfigured;
+    return this.#listenedMs();
+  }
+
+  /** The time until which this node listens for members of which it has no sign. */
+  #listenedMs(): number {
+    const mayHaveUnknownMembers = this.#isOnNetwork && !(this.#isInPlace && this.#wasAlone);
+    const mayBeFound = mayHaveUnknownMembers || this.#discovery.seeds.areConfigured;
     if (this.#state === "found" || !mayBeFound) return this.#startedMs;
     // A member that is stalled, or that the names no longer list, may be about to find this node.
     return Math.min(this.#timeoutMs(), this.#startedMs + limits.searchMsMin);

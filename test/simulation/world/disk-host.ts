@@ -2,6 +2,7 @@ import type { Now } from "../../../src/base/now.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { PendingDestroy } from "../../../src/core/commands/pending-destroys.ts";
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
+import type { KnownMember } from "../../../src/core/membership/roster.ts";
 import type { Replica } from "../../../src/core/replica.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog } from "../../../src/disk/disk-log.ts";
@@ -44,6 +45,12 @@ interface Notes {
   readonly destroys: readonly PendingDestroy[];
 }
 
+/** What the file `network` holds. */
+interface Place {
+  readonly address: string;
+  readonly members: readonly KnownMember[];
+}
+
 /**
  * A server with a sidecar and a sound disk, in the order of `daemon/storage/session-disk.ts`. Reads
  * and writes take time, and a crash leaves only what the operating system had by then.
@@ -60,6 +67,7 @@ export class DiskHost {
     past: undefined,
     destroys: [],
   };
+  #place: Place | undefined;
   #run: Run | undefined;
   #stalledMs = 0;
   #awakeMs = 0;
@@ -107,7 +115,16 @@ export class DiskHost {
     };
     this.#run = run;
     this.#restore(run);
+    this.#recallPlace(run);
     this.#look(run);
+  }
+
+  /** Like `NetworkMemory.start`. */
+  #recallPlace({ replica }: Run): void {
+    const place = this.#place;
+    if (place?.address !== this.node.address || this.#cluster.options.names === "changing") return;
+    replica.roster.recall(place.members);
+    replica.evidence.startsInPlace(!place.members.some(({ isLeftRunning }) => isLeftRunning));
   }
 
   /** Like SIGKILL. */
@@ -250,6 +267,7 @@ export class DiskHost {
 
   #writeNotes(run: Run): void {
     const { replica, isJudged } = run;
+    this.#place = { address: this.node.address, members: replica.roster.members() };
     if (!isJudged || this.#files.bytesMax < Number.POSITIVE_INFINITY) return;
     const now = this.#now(run);
     const { evidence, successors, join } = replica;

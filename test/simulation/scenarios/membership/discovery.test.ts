@@ -210,6 +210,7 @@ test("a node that served alone waits for a listed peer unless it is back within 
     last.start();
     assert(!isAlone());
     last.replica.evidence.recall(survivors, 0);
+    last.replica.evidence.startsInPlace(false);
     last.replica.evidence.servedAlone(agoMs);
     pods.advance(waits ? limits.discoveryMsDefault - 1_000 : 600);
     assert.equal(last.replica.state, waits ? "joining" : "ready");
@@ -467,6 +468,34 @@ test("a multicast node on a network waits for an only peer that stalls for 2 s",
 test("a single server does not wait for peers again, however long it was off", () => {
   const site = new VirtualCluster({ seed: 1, nodes: 1, replica: { isOnNetwork: true } });
   site.startAll();
+  site.node(0).replica.evidence.startsInPlace(false);
   site.node(0).replica.evidence.servedAlone(limits.discoveryMsDefault * 100);
   assert(site.advanceUntil(() => site.ready, limits.joinAloneMs + 100));
+});
+
+for (const agoMs of [1_000, limits.discoveryMsDefault * 100]) {
+  test(`a copy of a single server's disk from ${agoMs} ms ago waits for its stalled original`, () => {
+    const site = new VirtualCluster({ seed: 1, nodes: 2, replica: { isOnNetwork: true } });
+    const original = site.node(0);
+    const clone = site.node(1);
+    original.start();
+    assert(site.advanceUntil(() => site.ready, limits.searchMsMin + 100));
+    original.replica.sessions.create("login", [], lifetime, original.now);
+    original.pause(2_000, "both", 100);
+    clone.start();
+    clone.replica.evidence.servedAlone(agoMs);
+    assert(site.advanceUntil(() => site.ready, limits.searchMsMin));
+    assert.equal(clone.replica.store.live.size, 1);
+  });
+}
+
+test("a node that served alone listens as long as a new one after a move, and no longer", () => {
+  const pods = new Pods(2);
+  const last = pods.node(0);
+  pods.node(1).kill();
+  last.start();
+  last.replica.evidence.recall([{ name: "node-1" }], 0);
+  last.replica.evidence.servedAlone(1_000);
+  assert(!pods.advanceUntil(() => pods.ready, limits.searchMsMin - 100));
+  assert(pods.advanceUntil(() => pods.ready, 200));
 });
