@@ -313,6 +313,7 @@ function replicaSettings({ gossip, sessions }: Configuration) {
     readySeeds: gossip.readyPeers,
     discoveryMs: gossip.discoveryMs,
     nodesMin: gossip.nodesMin,
+    nodesExpected: gossip.nodesExpected,
     handoverMs: gossip.handoverMs,
     rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
     differences: gossip.differences,

@@ -1,6 +1,6 @@
 import { parseJson } from "../base/parse-json.ts";
 import { isText } from "../base/shapes.ts";
-import type { KnownMember } from "../core/membership/roster.ts";
+import type { KnownMember } from "../core/membership/known-member.ts";
 import type { BlockOpener } from "./block-seal.ts";
 import type { SmallFile } from "./small-file.ts";
 

@@ -343,7 +343,7 @@ export interface Members {
   readonly nonce: number;
   /** Whether further members did not fit the datagram. */
   readonly more: boolean;
-  /** Whether the sender is joining, and has signs of members that it has not met. */
+  /** Whether the sender is joining, and has signs of members that it has not met, or its list is not final. */
   readonly isSearching: boolean;
   readonly members: readonly Member[];
 }

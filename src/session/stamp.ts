@@ -18,6 +18,16 @@ export function tagOf(boot: string): number {
   return Number.parseInt(boot.slice(-8), 16) >>> 1;
 }
 
+/** Stands in for the id of a boot of which only the tag is known. */
+export function bootWithTag(tag: number): string {
+  return (tag * 2).toString(16).padStart(24, "0");
+}
+
+/** When a boot began, by its host's clock. */
+export function startMsOf(boot: string): number {
+  return Number.parseInt(boot.slice(0, 12), 16);
+}
+
 export const tagMax = 2 ** 31 - 1;
 
 /** 2020-01-01T00:00:00Z in milliseconds since 1970. */

@@ -126,7 +126,7 @@ export class Join {
   get isSearching(): boolean {
     if (this.#phase !== "joining") return false;
     const { restoration, diskCheck, evidence } = this.#parts;
-    return (restoration.isOpen && !diskCheck.awaitsMembers) || evidence.doubts() !== undefined;
+    return (restoration.isOpen && !diskCheck.awaitsMembers) || evidence.isSearching;
   }
 
   /** Whether members may yet appear, or have yet to tell of their disks. */

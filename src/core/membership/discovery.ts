@@ -3,6 +3,7 @@ import type { BootId, Member } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
 import type { FailureDetector } from "./failure-detector.ts";
+import type { FormerMembers } from "./former-members.ts";
 import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
 import type { Peer, PeerEntry } from "./peer.ts";
@@ -23,6 +24,7 @@ interface Rumour {
 interface Parts extends Uses<"boot" | "peers" | "counters"> {
   readonly greeter: Greeter;
   readonly failureDetector: FailureDetector;
+  readonly former: FormerMembers;
 }
 
 /**
@@ -32,7 +34,8 @@ interface Parts extends Uses<"boot" | "peers" | "counters"> {
  *
  * A dead member and one behind a partition are equally silent. So a member that fell silent without
  * leaving counts as unreachable until it returns, another node takes its address, the
- * configured names no longer resolve to its address, or the peer table forgets it.
+ * configured names no longer resolve to its address, or the peer table forgets it. `FormerMembers`
+ * adds those that this node misses from its last run.
  */
 export class Discovery {
   readonly seeds: Seeds;
@@ -130,12 +133,14 @@ export class Discovery {
       !member.isReachable || lastMs >= firstMs + protocolLimits.downAfterMs ? [member] : [],
     );
     const met = this.#members().filter(({ isReachable }) => !isReachable);
-    return [...new Map([...met, ...rumoured].map((member) => [member.address, member])).values()];
+    const all = [...met, ...rumoured, ...this.#parts.former.unreachable()];
+    return [...new Map(all.map((member) => [member.address || member.name, member])).values()];
   }
 
   /**
-   * The members that a call to all nodes misses. One that peers reach counts as unreachable only
-   * after a while, so that a new node raises no warning, but a call misses it from the start.
+   * The members that a call to all nodes misses. While there is one, no call is complete. A member that
+   * peers reach, or one of the last run, counts as unreachable only after a while, so that a start
+   * raises no warning. But a call misses it from the first moment.
    */
   missed(): Member[] {
     const up = [...this.#parts.peers.up()];
@@ -143,7 +148,18 @@ export class Discovery {
     const isBack = (member: Member) =>
       up.some((peer) => peer.boot > member.boot && peer.address === member.address);
     const unmet = this.unmet().flatMap(({ member }) => (isBack(member) ? [] : [member]));
-    return [...this.unreachable(), ...unmet];
+    return [...this.unreachable(), ...unmet, ...this.#parts.former.missed()];
+  }
+
+  /**
+   * Names the members that a call misses, for an operator. A listed address that has not answered is
+   * among them, since it may be a server that was cut off before this one started.
+   */
+  namesOfMissed(): string[] {
+    const members = this.missed();
+    const named = new Set([...members.map(({ address }) => address), ...this.seeds.own]);
+    const unnamed = this.unanswered().filter((address) => !named.has(address));
+    return [...new Set([...members.map(({ name }) => name), ...unnamed])];
   }
 
   /** Whether peers list a member that is not up here. */
@@ -151,10 +167,10 @@ export class Discovery {
     return this.#rumours.size > 0;
   }
 
-  /** Whether peers report an unreachable member that this node has never met. */
+  /** Whether a member is unreachable that this run has never met. */
   get hasLostStrangers(): boolean {
     for (const { member } of this.#rumours.values()) if (!member.isReachable) return true;
-    return false;
+    return this.#parts.former.unreachable().length > 0;
   }
 
   /** Whether peers reach a member that is not up here. */

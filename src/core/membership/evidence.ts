@@ -1,6 +1,7 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
+import type { FormerMembers } from "./former-members.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
@@ -11,6 +12,8 @@ export interface EvidenceOptions {
   readonly discoveryMs?: number;
   /** A node serves no sessions while fewer nodes are reachable, including itself. */
   readonly nodesMin?: number;
+  /** With this many nodes, including itself, a node misses no member of its last run. Default: 0, unset. */
+  readonly nodesExpected?: number;
   /** Whether other hosts can reach this node, so that it may have members which nothing names. */
   readonly isOnNetwork?: boolean;
 }
@@ -48,6 +51,7 @@ export interface Blockers {
 export class Evidence {
   readonly #peers: PeerTable;
   readonly #discovery: Discovery;
+  readonly #former: FormerMembers;
   readonly #discoveryMs: number;
   readonly #nodesMin: number;
   readonly #isOnNetwork: boolean;
@@ -66,9 +70,15 @@ export class Evidence {
   #reviewMs = 0;
   #state: "searching" | "found" | "timed_out" = "searching";
 
-  constructor(peers: PeerTable, discovery: Discovery, options: EvidenceOptions) {
+  constructor(
+    peers: PeerTable,
+    discovery: Discovery,
+    former: FormerMembers,
+    options: EvidenceOptions,
+  ) {
     this.#peers = peers;
     this.#discovery = discovery;
+    this.#former = former;
     this.#discoveryMs = options.discoveryMs ?? limits.discoveryMsDefault;
     this.#nodesMin = options.nodesMin ?? 1;
     this.#isOnNetwork = options.isOnNetwork ?? false;
@@ -80,6 +90,7 @@ export class Evidence {
 
   /** Restores the result of `membersToRecall` from this node's previous run, which ended at `endMs`. */
   recall(survivors: readonly Survivor[], endMs: number): void {
+    if (!this.#hasConcluded) this.#former.recallSurvivors(survivors, endMs);
     if (this.#state !== "searching") return;
     this.#survivors = survivors;
     this.#lastRunEndMs = endMs;
@@ -134,7 +145,8 @@ export class Evidence {
   }
 
   #missing(present: Iterable<Peer> = this.#peers.up()): Survivor[] {
-    return missingOf(this.#survivors, present, this.#lastRunEndMs);
+    const absent = missingOf(this.#survivors, present, this.#lastRunEndMs);
+    return absent.filter((survivor) => !this.#former.isAccounted(survivor));
   }
 
   tick(nowMs: number): void {
@@ -184,6 +196,11 @@ export class Evidence {
     return isDoubtful ? { names, addresses, survivors } : undefined;
   }
 
+  /** Whether a joining node knows of members that it has not met. Its peers then wait too. */
+  get isSearching(): boolean {
+    return this.doubts() !== undefined || this.#former.missesSurvivor;
+  }
+
   /** The names of joining peers that are still searching, and so make this node wait too. */
   searchingPeers(): string[] {
     if (this.#state !== "searching") return [];
@@ -223,6 +240,7 @@ export class Evidence {
   /** The node has become ready. `isInSync`: a ready member has given it everything. */
   conclude(isInSync: boolean): void {
     this.#hasConcluded = true;
+    this.#former.conclude();
     this.#state = isInSync || this.doubts() === undefined ? "found" : "timed_out";
   }
 

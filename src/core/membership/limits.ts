@@ -23,7 +23,7 @@ export const limits = {
   proofsPerHeartbeat: 3,
   /** If several peers are all silent, this node may be cut off, and waits longer. */
   isolatedDownAfterMs: 10_000,
-  /** How long a peer stays in the table after it went down, and after it left. */
+  /** How long a peer stays in the table after it went down (or a former member is missed), and after it left. */
   peerForgetMs: 3_600_000,
   peerForgetLeftMs: 60_000,
   /** How long an unverified peer stays, or one that a newer boot has replaced. */
@@ -89,6 +89,8 @@ export const limits = {
   readySeedsGraceMs: 15_000,
   /** How long a joining node waits for a member that it has just heard of. */
   introductionMs: 2_000,
+  /** How long a node that has become ready waits for its peers to account for a former member. */
+  accountMsMax: 2_000,
   /** The first retry delay of a request for a member list. It doubles with each try. */
   membersRetryMs: 25,
   /** The longest such delay. Also how often a peer that lists unmet members is asked. */

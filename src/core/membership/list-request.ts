@@ -1,4 +1,4 @@
-import type { BootId } from "../../protocol/frames.ts";
+import type { BootId, Member } from "../../protocol/frames.ts";
 
 /** Sorts before all boot ids, and so is the cursor for the first page. */
 export const listStart: BootId = "0".repeat(24);
@@ -15,6 +15,10 @@ export class ListRequest {
   isAnswered = false;
   /** The flag in the peer's last answer; see `Members`. */
   isSearching = false;
+  /** The unreachable members in the pages so far, if the peer was ready when they were requested. */
+  collected: Member[] | undefined;
+  /** Those of the last whole list that was requested then. An earlier list lacks the peer's former members. */
+  unreachable: readonly Member[] | undefined;
 
   constructor(nowMs: number) {
     this.dueMs = nowMs;

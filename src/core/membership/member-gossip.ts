@@ -1,7 +1,9 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Discovery } from "./discovery.ts";
+import type { FormerMembers } from "./former-members.ts";
 import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
 import { listStart } from "./list-request.ts";
@@ -10,6 +12,7 @@ import type { Uses } from "./uses.ts";
 
 interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"> {
   readonly discovery: Discovery;
+  readonly former: Pick<FormerMembers, "listFor">;
   readonly greeter: Pick<Greeter, "greet">;
 }
 
@@ -18,7 +21,8 @@ interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"
  * comes up for its members, and greets those that it does not know. No broadcast is needed: when
  * two nodes have a peer in common, the later one finds the earlier in that peer's list.
  *
- * A peer is asked again soon while it lists a member that is not up here. Otherwise a node asks
+ * A peer is asked again soon while it lists a member that is not up here, and when it becomes ready,
+ * since only then does it list the members that it misses from its last run. Otherwise a node asks
  * roughly one peer every `membersEveryMs`, whatever the size of the cluster.
  *
  * A peer that hears no multicast may be behind a stateful firewall, which admits a newcomer only once
@@ -39,7 +43,7 @@ export class MemberGossip {
     for (const peer of this.#parts.peers.all()) {
       if (!peer.isActive) continue;
       if (peer.upSinceMs > this.#newestMs) this.#announce(peer, nowMs);
-      if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
+      if (nowMs >= peer.listRequest.dueMs || hasBecomeReady(peer)) this.#ask(peer, nowMs);
       this.dueMs = Math.min(this.dueMs, peer.listRequest.dueMs);
     }
   }
@@ -61,10 +65,13 @@ export class MemberGossip {
   }
 
   /** Answers with one page of the list. */
-  onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
-    const rest = this.#parts.discovery
-      .list()
-      .filter(({ boot }) => boot > after && boot !== peer.boot);
+  onAsk(peer: Peer, { nonce, after }: AskMembers, isJoinSearching: boolean): void {
+    const former = this.#parts.former.listFor(peer);
+    // The flag makes the peer ask again soon, and keeps it from taking this list for an account.
+    const isSearching = isJoinSearching || former === undefined;
+    const all = [...(former ?? []), ...this.#parts.discovery.list()];
+    const byBoot = new Map(all.map((member) => [member.boot, member]));
+    const rest = [...byBoot.values()].filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));
     const members = membersThatFit(rest, peer.path.datagramBytes);
     const more = members.length < rest.length;
@@ -83,6 +90,8 @@ export class MemberGossip {
     request.isSearching = isSearching;
     const local = members.map((member) => onLinkOf(peer, member));
     this.#parts.discovery.learn(peer, local, nowMs);
+    const lost = local.filter(({ isReachable }) => !isReachable);
+    request.collected &&= [...request.collected, ...lost].slice(0, protocolLimits.peersMax);
     const last = members.at(-1)?.boot ?? listStart;
     if (more && last > request.after) {
       request.after = last;
@@ -98,10 +107,13 @@ export class MemberGossip {
     request.dueMs = nowMs + (isSearching ? Math.min(soonMs, limits.membersAgainMs) : calmMs);
     request.after = listStart;
     request.isAnswered = true;
+    if (!isSearching) request.unreachable = request.collected;
     return true;
   }
 
-  #ask({ address, listRequest: request }: Peer, nowMs: number): void {
+  #ask({ address, phase, listRequest: request }: Peer, nowMs: number): void {
+    if (request.nonce === undefined && request.after === listStart)
+      request.collected = phase === "ready" ? [] : undefined;
     request.nonce ??= this.#parts.prng.uint32();
     const budgetMs = request.tries > 0 ? this.#parts.budget.spend(1, nowMs) : nowMs;
     const pauseMs = backOffMs(limits.membersRetryMs, request.tries++, limits.membersAgainMs);
@@ -109,6 +121,10 @@ export class MemberGossip {
     const { nonce, after } = request;
     this.#parts.outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
   }
+}
+
+function hasBecomeReady({ phase, listRequest: request }: Peer): boolean {
+  return phase === "ready" && request.nonce === undefined && request.collected === undefined;
 }
 
 const zonePattern = /%[^\]]*/;

@@ -5,6 +5,7 @@ import type { Address } from "../outbox.ts";
 import { Discovery } from "./discovery.ts";
 import { Evidence, type EvidenceOptions } from "./evidence.ts";
 import { FailureDetector } from "./failure-detector.ts";
+import { FormerMembers } from "./former-members.ts";
 import { Greeter } from "./greeter.ts";
 import type { GossipMode } from "./group.ts";
 import { MemberGossip } from "./member-gossip.ts";
@@ -38,6 +39,7 @@ export class Membership {
   readonly paths: PathProbing;
   readonly #reception: MulticastMonitor | undefined;
   readonly greeter: Greeter;
+  readonly former: FormerMembers;
   readonly discovery: Discovery;
   readonly roster: Roster;
   readonly gossip: MemberGossip;
@@ -58,10 +60,16 @@ export class Membership {
     const { greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
     const readySeeds = new Seeds(options.readySeeds ?? []);
-    this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds, readySeeds);
-    this.roster = new Roster({ peers, greeter, seeds });
-    this.gossip = new MemberGossip({ ...parts, greeter, discovery: this.discovery });
-    this.evidence = new Evidence(peers, this.discovery, options);
+    const former = new FormerMembers(peers, options.nodesExpected ?? 0);
+    this.former = former;
+    this.discovery = new Discovery(
+      { ...parts, greeter, failureDetector, former },
+      seeds,
+      readySeeds,
+    );
+    this.roster = new Roster({ peers, greeter, former, discovery: this.discovery });
+    this.gossip = new MemberGossip({ ...parts, greeter, former, discovery: this.discovery });
+    this.evidence = new Evidence(peers, this.discovery, former, options);
   }
 
   /** Returns the sender, or undefined for a duplicate or stale datagram or a full peer table. */
@@ -97,6 +105,7 @@ export class Membership {
     this.peers.tick(nowMs);
     this.failureDetector.tick(nowMs);
     this.#reception?.tick(this.peers, nowMs);
+    this.former.tick(nowMs, wallMs);
     this.discovery.tick(nowMs);
     this.greeter.tick(nowMs);
     this.roster.tick(nowMs, wallMs);

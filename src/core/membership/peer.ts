@@ -1,6 +1,6 @@
 import { hostOf } from "../../base/host-of.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { BootId, Phase, Run } from "../../protocol/frames.ts";
+import type { BootId, Contact, Past, Phase, Run } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { tagOf } from "../../session/stamp.ts";
 import type { Address, PeerName } from "../outbox.ts";
@@ -89,6 +89,8 @@ export class PeerEntry {
   features: number | undefined;
   /** The earlier runs on the peer's disk, latest first. Undefined until the peer has told them. */
   formerRuns: readonly Run[] | undefined;
+  /** The boots that the peer has told of with them, which it or its own peers have met. */
+  contacts: readonly Contact[] = [];
   /** The peer's address, if a configured name has resolved to it; see `Discovery.isRetired`. */
   listedAddress: Address | undefined;
   /** Whether the peer shares this node's backing store. Both are then caches, and may differ. */
@@ -120,8 +122,9 @@ export class PeerEntry {
     this.features = features;
   }
 
-  announceFormerRuns(runs: readonly Run[]): void {
-    this.formerRuns = runs;
+  announcePast({ formerRuns, contacts }: Past): void {
+    this.formerRuns = formerRuns;
+    this.contacts = contacts;
   }
 
   announceBacking(isBacked: boolean, isSound: boolean): void {

@@ -1,34 +1,24 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Address } from "../outbox.ts";
+import type { Discovery } from "./discovery.ts";
+import type { FormerMembers } from "./former-members.ts";
 import type { Greeter } from "./greeter.ts";
+import type { KnownMember } from "./known-member.ts";
 import { limits } from "./limits.ts";
-import type { Seeds } from "./seeds.ts";
 import type { Uses } from "./uses.ts";
-
-/** Where a member was last seen. */
-export interface KnownMember {
-  readonly name: string;
-  readonly address: Address;
-  /** The tag of its boot. Release 0.11.0 has kept none. */
-  readonly tag?: number;
-  /** The cluster time since which it has not been up. */
-  readonly goneMs?: number | undefined;
-  /**
-   * Whether the member keeps running if this node stops. After a restart, it stays set until this
-   * node meets any member.
-   */
-  readonly isLeftRunning: boolean;
-}
 
 interface Entry {
   member: KnownMember;
+  /** Whether the configured names have led to it in this run. */
+  readonly wasListed?: boolean;
   greetMs: number;
   pauseMs: number;
 }
 
 interface Parts extends Uses<"peers"> {
   readonly greeter: Pick<Greeter, "tryGreet" | "retryMs">;
-  readonly seeds: Seeds;
+  readonly former: Pick<FormerMembers, "recallKnown">;
+  readonly discovery: Pick<Discovery, "seeds" | "missed">;
 }
 
 /**
@@ -37,8 +27,8 @@ interface Parts extends Uses<"peers"> {
  * if this node's port is closed, whichever of them starts last.
  *
  * An address is only a hint: it delays no start, and whoever answers is verified like any peer.
- * Addresses that came from the configured names are not kept, since a pod never returns to its old
- * one.
+ * Addresses that came from the configured names are kept only while the member is up or missed, since
+ * a pod never returns to its old one.
  */
 export class Roster {
   readonly #parts: Parts;
@@ -54,6 +44,7 @@ export class Roster {
 
   /** Restores the `members` of this node's previous run. */
   recall(members: readonly KnownMember[]): void {
+    this.#parts.former.recallKnown(members);
     for (const member of members) {
       if (this.#entries.has(member.address)) continue;
       const pauseMs = member.isLeftRunning ? limits.seedGreetMs : limits.rosterAwayGreetMs;
@@ -65,13 +56,6 @@ export class Roster {
   members(): KnownMember[] {
     this.#review();
     return Array.from(this.#entries.values(), ({ member }) => member);
-  }
-
-  /** The members that this node left running, if it has met no member since. */
-  missed(): KnownMember[] {
-    return this.members().filter(
-      ({ goneMs, isLeftRunning }) => isLeftRunning && goneMs !== undefined,
-    );
   }
 
   tick(nowMs: number, wallMs: number): void {
@@ -99,33 +83,37 @@ export class Roster {
   #review(): void {
     // The time is unknown before the first tick.
     if (this.#wallMs === 0) return;
-    const { peers, seeds } = this.#parts;
+    const { peers, discovery } = this.#parts;
+    const { seeds } = discovery;
+    const missed = new Set(discovery.missed().map(({ address }) => address));
     const up = [...peers.up()];
     // A node that has names and a peer learns of all others by gossip.
     const keptMs =
       seeds.areConfigured && up.length > 0 ? limits.nodeMissingMs : limits.rosterKeptMs;
     const away: KnownMember[] = [];
     for (const [address, entry] of this.#entries) {
-      const { tag, goneMs, isLeftRunning } = entry.member;
+      const { tag, goneMs } = entry.member;
       if (up.some((peer) => peer.address === address)) continue;
-      // Only a member recalled from the last run counts as missed, not one that goes while this
-      // node runs.
-      const isMissed = isLeftRunning && up.length === 0 && entry.greetMs !== notGreeted;
+      const isMissed = missed.has(address);
       entry.member = { ...entry.member, goneMs: goneMs ?? this.#wallMs, isLeftRunning: isMissed };
       if (entry.greetMs === notGreeted) entry.greetMs = this.#nowMs + limits.rosterReviewMs;
       const isOld = Math.abs(this.#wallMs - (goneMs ?? this.#wallMs)) >= keptMs;
       const hasMoved = up.some((peer) =>
         [peer, ...(peer.formerRuns ?? [])].some((run) => run.tag === tag),
       );
-      if (isOld || hasMoved || seeds.listed.has(address)) this.#entries.delete(address);
+      const isListed = entry.wasListed || seeds.listed.has(address);
+      if (hasMoved || (!isMissed && (isOld || isListed))) this.#entries.delete(address);
       else away.push(entry.member);
     }
     away.sort((left, right) => (right.goneMs ?? 0) - (left.goneMs ?? 0));
     for (const { address } of away.slice(limits.rosterAwayMax)) this.#entries.delete(address);
     for (const { name, address, tag, phase, listedAddress } of up) {
-      const member = { name, address, tag, isLeftRunning: phase !== "leaving" };
-      if (address === listedAddress || seeds.listed.has(address)) this.#entries.delete(address);
-      else this.#entries.set(address, { member, greetMs: notGreeted, pauseMs: limits.greetMsMax });
+      this.#entries.set(address, {
+        member: { name, address, tag, isLeftRunning: phase !== "leaving" },
+        wasListed: address === listedAddress || seeds.listed.has(address),
+        greetMs: notGreeted,
+        pauseMs: limits.greetMsMax,
+      });
     }
   }
 }

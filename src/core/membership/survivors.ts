@@ -46,7 +46,11 @@ export function missingOf(
  * ran lacks the last writes, so the disk must have recorded that run until this node stopped. A
  * survivor that has crashed with this node has only its periodic record.
  */
-function continues(peer: Peer, { boot, formerTag, sawLeave }: Survivor, endMs: number): boolean {
+export function continues(
+  peer: Peer,
+  { boot, formerTag, sawLeave }: Survivor,
+  endMs: number,
+): boolean {
   if (boot === undefined) return false;
   const sinceMs = endMs - limits.runEndSlackMs - (sawLeave ? 0 : limits.runNotedEveryMs);
   const isItsRun = ({ tag, atMs }: Run) =>

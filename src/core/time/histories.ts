@@ -78,7 +78,7 @@ export class Histories {
     const { wallMs, monotonicMs: arrivedMs } = now;
     const { pausedMs, storage = toldBy(peer).storage } = frame;
     const told = Object.assign(toldBy(peer), { storage, pausedMs, arrivedMs });
-    if (frame.storage !== undefined) peer.announceFormerRuns(frame.formerRuns);
+    if (frame.storage !== undefined) peer.announcePast(frame);
     if (frame.isAsking) this.#tell(peer, false, now);
     // After a pause, the frame may come before the heartbeat that shows the peer's time.
     const isAhead = (frame.contacts[0]?.atMs ?? 0) > wallMs + protocolLimits.clockDriftMsMax;

@@ -13,7 +13,7 @@ import { BufferOverflows } from "./buffer-overflows.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { CpuWarnings, sizeWarnings } from "./cpu-warnings.ts";
-import { discoveryWarnings, missedWarnings } from "./discovery-warnings.ts";
+import { discoveryWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
 import { HoldUpWarnings } from "./large-sessions.ts";
 import { MissingNodes } from "./missing-nodes.ts";
@@ -64,7 +64,6 @@ export function nodeCondition(
       ...clockWarnings(replica, now),
       ...joinWarnings(driver),
       ...discoveryWarnings(replica, gossip.nodesMin, nowMs),
-      ...missedWarnings(replica, gossip.nodesExpected),
       ...evictions.look(replica, evictedKeys.patterns, nowMs),
       ...tombstoneWarnings(replica, now.wallMs),
       ...(link === undefined ? fullnessWarnings(replica, sessions) : []),

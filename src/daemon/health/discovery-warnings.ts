@@ -1,6 +1,7 @@
 import type { Blockers, Doubts } from "../../core/membership/evidence.ts";
 import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
+import type { Member } from "../../protocol/frames.ts";
 import { tagOf } from "../../session/stamp.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -10,6 +11,7 @@ export function discoveryWarnings(replica: Replica, nodesMin: number, nowMs: num
     ...searchWarnings(replica, nowMs),
     ...shortfallWarnings(replica),
     ...unreachableWarnings(replica),
+    ...formerWarnings(replica),
     ...minimumWarnings(replica, nodesMin, nowMs),
     ...silenceWarnings(replica, nowMs),
   ];
@@ -83,8 +85,9 @@ function shortfallWarnings({ join: { shortfall } }: Replica): Warning[] {
   return [{ code: "join_incomplete", text }];
 }
 
-function unreachableWarnings({ discovery, peers, histories }: Replica): Warning[] {
-  const members = discovery.unreachable();
+function unreachableWarnings({ discovery, membership, peers, histories }: Replica): Warning[] {
+  const former = membership.former.unreachable();
+  const members = discovery.unreachable().filter((member) => !former.includes(member));
   if (members.length === 0) return [];
   // A node that runs on a member's disk is no proof of that member's end, but too likely for an alarm.
   const runs = [histories, ...peers.up()].flatMap(({ formerRuns }) => formerRuns ?? []);
@@ -93,26 +96,27 @@ function unreachableWarnings({ discovery, peers, histories }: Replica): Warning[
     ? "its disk is in use at another address, as after a crash and a move. That could be a clone, so " +
       "logouts count as incomplete for up to an hour"
     : "either dead or serving other logins and logouts behind a partition: check the hosts and the network";
-  const text = `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: unreachable, ${cause}`;
+  const text = `${describeMembers(members)}: unreachable, ${cause}`;
   return [{ code: "members_unreachable", text, about: members.map(({ name }) => name), isRemark }];
 }
 
-/**
- * Warns if this node has met none of the members that it left running, unless it is meant to be alone.
- * While it has doubts, `searchWarnings` says so.
- */
-export function missedWarnings(
-  { roster, evidence, join }: Replica,
-  nodesExpected: number,
-): Warning[] {
-  if (join.phase === "joining" || nodesExpected === 1 || evidence.doubts() !== undefined) return [];
-  const members = roster.missed();
+/** Warns of the members that this node misses from its last run, unless `searchWarnings` names them. */
+function formerWarnings({ membership, evidence }: Replica): Warning[] {
+  const { survivors = [], addresses = [] } = evidence.doubts() ?? {};
+  const members = membership.former
+    .unreachable()
+    .filter(({ name, address }) => !survivors.includes(name) && !addresses.includes(address));
   if (members.length === 0) return [];
   const text =
-    `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: still ran when this ` +
-    "node stopped, and no member has answered since, so it may lack their logins and logouts: " +
-    "start them, or check that firewalls pass UDP; if it is the only node now, set gossip.nodesExpected to 1";
+    `${describeMembers(members)}: still ran when this node stopped, and has not answered since, so ` +
+    "this node may lack logins and logouts from there: start it, or check that firewalls pass UDP; " +
+    "if it is gone for good, set gossip.nodesExpected to the number of nodes that are left";
   return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
+}
+
+/** A disk of release 0.11.0 has no addresses. */
+function describeMembers(members: readonly Member[]): string {
+  return members.map(({ name, address }) => (address ? `${name} (${address})` : name)).join(", ");
 }
 
 function minimumWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {

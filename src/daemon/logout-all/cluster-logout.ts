@@ -197,11 +197,7 @@ class ClusterLogout {
 
   #findMissed(): Missed {
     const { discovery, peers } = this.#parts.driver.replica;
-    const members = discovery.missed();
-    const named = new Set([...members.map(({ address }) => address), ...discovery.seeds.own]);
-    // A listed address that has not answered may be a server that was cut off before this one started.
-    const unnamed = discovery.unanswered().filter((address) => !named.has(address));
-    const unreachable = new Set([...members.map(({ name }) => name), ...unnamed]);
+    const unreachable = new Set(discovery.namesOfMissed());
     const unfinished: string[] = [];
     for (const peer of peers.up()) this.#names.set(peer.boot, peer.name);
     for (const [boot, name] of this.#names) {

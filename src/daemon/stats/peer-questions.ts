@@ -50,9 +50,6 @@ export function askPeers<Answer>(
 /** Names the members that have not answered, including those that this node cannot reach. */
 export function silentNodes({ replica }: Asker, hasAnswered: (peer: Peer) => boolean): string[] {
   const { peers, discovery } = replica;
-  const unreachable = discovery.unreachable();
-  const named = new Set(unreachable.map(({ address }) => address));
-  const unnamed = discovery.unanswered().filter((address) => !named.has(address));
-  const silent = [...[...peers.up()].filter((peer) => !hasAnswered(peer)), ...unreachable];
-  return [...new Set([...silent.map(({ name }) => name), ...unnamed])];
+  const silent = [...peers.up()].filter((peer) => !hasAnswered(peer));
+  return [...new Set([...silent.map(({ name }) => name), ...discovery.namesOfMissed()])];
 }

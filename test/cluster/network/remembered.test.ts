@@ -7,7 +7,7 @@ import { limits } from "../../support/limits.ts";
 import { runCommand } from "../../support/processes/command-line.ts";
 import { KeyFiles } from "../../support/processes/key-files.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../../support/processes/network-lab.ts";
-import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
 import { eventually } from "../../support/until.ts";
 
 const skip = withoutLab();
@@ -19,10 +19,10 @@ async function openSite(t: TestContext, variable: string) {
   t.after(() => cluster.close().finally(() => lab.remove()));
   const keys = new KeyFiles(cluster.directory);
   const placeOf = (name: string) => join(cluster.directory, `${name}-place`);
-  const add = (name: string, { prefix }: LabHost) => {
+  const add = (name: string, { prefix }: LabHost, more: Record<string, string> = {}) => {
     mkdirSync(placeOf(name), { recursive: true, mode: 0o700 });
     const settings = { SESSIONCAST_GOSSIP_INTERFACE: "auto", [variable]: placeOf(name) };
-    return cluster.add(name, { ...keys.environment(name), ...settings }, prefix);
+    return cluster.add(name, { ...keys.environment(name), ...settings, ...more }, prefix);
   };
   const [near, host] = lab.hosts;
   assert(near && host);
@@ -89,7 +89,13 @@ test("doctor fails on a node that is cut off after a restart, but not on its clo
     }, `${command} says ${pattern}`);
   await says("doctor", 1, /other \(198\.18\.83\.1:\d+\): still ran.*\(members_unreachable\)/s);
   await says("metrics", 0, /code="members_unreachable",severity="critical"\} 1/);
+  const isComplete = async (sidecar: SidecarProcess) =>
+    (await (await sidecar.client()).destroyAll({ owner: "ada" })).complete;
+  assert.equal(await isComplete(node), false);
   await node.kill("SIGINT");
+  const last = await add("node", host, { SESSIONCAST_GOSSIP_NODES_EXPECTED: "1" }).start();
+  assert.equal(await isComplete(last), true);
+  await last.kill("SIGINT");
   const { warningCodes, paths } = await (await add("clone", host).start()).stats();
   assert(!warningCodes.includes("members_unreachable"));
   assert.equal(paths.greetings, 0);

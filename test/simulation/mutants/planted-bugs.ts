@@ -1276,7 +1276,7 @@ const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: the address of a pod that has left DNS is remembered",
     file: "core/membership/roster.ts",
-    find: "address === listedAddress ||",
+    find: "entry.wasListed ||",
     replace: "",
     why: "whoever gets that address next is greeted",
     test: "simulation/scenarios/membership/roster",

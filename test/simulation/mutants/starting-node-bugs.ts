@@ -1,6 +1,7 @@
 import type { PlantedBug } from "./planted-bugs.ts";
 
 const loading = "simulation/scenarios/membership/loading-reads";
+const formerMembers = "simulation/scenarios/membership/former-members";
 const byOwner = "simulation/scenarios/membership/calls-by-owner";
 
 export const startingNodes: readonly PlantedBug[] = [
@@ -53,6 +54,38 @@ export const startingNodes: readonly PlantedBug[] = [
     test: "simulation/scenarios/membership/discovery",
   },
   {
+    name: "starting nodes: a clone resumes alone like its original",
+    file: "core/membership/evidence.ts",
+    find: "this.#isInPlace ? this.#startedMs : this.#listenedMs()",
+    replace: "this.#startedMs",
+    why: "it serves ended sessions while the original stalls",
+    test: "simulation/scenarios/membership/discovery",
+  },
+  {
+    name: "starting nodes: a peer accounts for a member that it misses itself",
+    file: "core/membership/former-members.ts",
+    find: " || unreachable.some((each) => isSame(each, member))",
+    replace: "",
+    why: "two nodes serve without the logouts of a third, and neither says so",
+    test: formerMembers,
+  },
+  {
+    name: "starting nodes: a new peer accounts for members that it has never met",
+    file: "core/membership/former-members.ts",
+    find: "return hasKnownIt ||",
+    replace: "return true ||",
+    why: "an empty node ends the warning of a missing member",
+    test: formerMembers,
+  },
+  {
+    name: "starting nodes: a member that a peer has lost counts as removed",
+    file: "core/membership/former-members.ts",
+    find: "contact?.isLost === false &&",
+    replace: "contact !== undefined &&",
+    why: "a node does not wait for a member that may have the last logouts",
+    test: formerMembers,
+  },
+  {
     name: "starting nodes: a fetch gives up while its answer waits in the socket",
     file: "core/reads/fetcher.ts",
     find: "!this.#prolong(fetch, nowMs)",
@@ -79,8 +112,8 @@ export const startingNodes: readonly PlantedBug[] = [
   {
     name: "calls by owner: a member that only peers have met does not count",
     file: "core/membership/discovery.ts",
-    find: "[...this.unreachable(), ...unmet]",
-    replace: "this.unreachable()",
+    find: "[...this.unreachable(), ...unmet, ",
+    replace: "[...this.unreachable(), ",
     why: "a starting node calls a logout complete that a cut-off node has missed",
     test: byOwner,
   },

@@ -2,7 +2,7 @@ import type { Now } from "../../../src/base/now.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { PendingDestroy } from "../../../src/core/commands/pending-destroys.ts";
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
-import type { KnownMember } from "../../../src/core/membership/roster.ts";
+import type { KnownMember } from "../../../src/core/membership/known-member.ts";
 import type { Replica } from "../../../src/core/replica.ts";
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog } from "../../../src/disk/disk-log.ts";

@@ -1,7 +1,7 @@
 import type { Now } from "../../../src/base/now.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import type { KnownMember } from "../../../src/core/membership/known-member.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
-import type { KnownMember } from "../../../src/core/membership/roster.ts";
 import type { Survivor } from "../../../src/core/membership/survivors.ts";
 import type { Address, CoreEvent, Outbox } from "../../../src/core/outbox.ts";
 import { Replica } from "../../../src/core/replica.ts";

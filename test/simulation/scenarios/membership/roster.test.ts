@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicaOptions } from "../../../../src/core/replica.ts";
-import { missedWarnings } from "../../../../src/daemon/health/discovery-warnings.ts";
+import { discoveryWarnings } from "../../../../src/daemon/health/discovery-warnings.ts";
 import { limits } from "../../../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
@@ -48,10 +48,17 @@ class Site extends VirtualCluster {
   }
 }
 
-const warningOf = ({ replica }: VirtualNode, nodesExpected = 0) =>
-  missedWarnings(replica, nodesExpected)
+const warningOf = ({ replica, now }: VirtualNode) =>
+  discoveryWarnings(replica, 1, now.monotonicMs)
     .map(({ code, text }) => `${code}: ${text}`)
     .join();
+
+function addressesOf({ replica }: VirtualNode): string[] {
+  return replica.roster
+    .members()
+    .map(({ address }) => address)
+    .sort();
+}
 
 for (const walled of [[0], [1], [0, 1]]) {
   test(`a node that returns after minutes meets its peer through the firewalls of ${walled}`, () => {
@@ -93,11 +100,41 @@ test("a node that meets no member which it left running starts at once, and warn
     site.advance(limits.joinAloneMs + 100);
     assert.equal(node.replica.state, "ready");
     assert.match(warningOf(node), /^members_unreachable: node-0 \(node:0\): still ran/);
-    assert.equal(warningOf(node, 1), "");
   }
   site.linked = () => true;
   site.advance(2_000);
   assert.equal(warningOf(site.node(1)), "");
+});
+
+for (const seeds of [[], ["service"]]) {
+  test(`nodes without disks and with the names [${seeds}] both miss the third`, () => {
+    const site = new Site(3, { seeds, discoveryMs: 3_000 });
+    site.resolve = () => site.nodes.map(({ address }) => address);
+    const starts = [site.stop(0), site.stop(1)];
+    site.linked = (from, to) => from !== 2 && to !== 2;
+    const nodes = starts.map((start) => start());
+    site.advance(5_000);
+    for (const node of nodes) {
+      assert.match(warningOf(node), /node:2/);
+      assert(node.replica.partitions.isAnyPartitioned);
+    }
+    site.linked = () => true;
+    site.advance(5_000);
+    assert.deepEqual(nodes.map(warningOf), ["", ""]);
+    assert(!nodes.some(({ replica }) => replica.partitions.isAnyPartitioned));
+  });
+}
+
+test("a node without a disk does not miss a member that its restarted peer has seen leave", () => {
+  const site = new Site(3);
+  const start = site.stop(0);
+  site.stop(2);
+  site.stop(1)();
+  site.advance(1_000);
+  const node = start();
+  const isAlarmed = () => site.live.some((each) => warningOf(each) !== "");
+  assert(!site.advanceUntil(isAlarmed, 3_000));
+  assert.deepEqual(node.replica.discovery.missed(), []);
 });
 
 test("a member that left first is not missed, and neither is one of several", () => {
@@ -126,7 +163,7 @@ test("a member that is gone for good is forgotten, although the node restarts me
     const startedMs = site.nowMs;
     site.advance(2_000);
     assert.equal(site.sentMs(0, 1) >= startedMs, isRemembered);
-    assert.equal(warningOf(node) !== "", isRemembered);
+    assert.equal(warningOf(node), "");
   }
 });
 
@@ -145,9 +182,9 @@ test("a pod that DNS never listed is forgotten after a minute", () => {
   site.add().start();
   site.advance(3_000);
   site.stop(2);
-  assert.equal(site.node(0).replica.roster.members().length, 1);
+  assert.deepEqual(addressesOf(site.node(0)), ["node:1", "node:2"]);
   site.advance(limits.nodeMissingMs + 2_000);
-  assert.deepEqual(site.node(0).replica.roster.members(), []);
+  assert.deepEqual(addressesOf(site.node(0)), ["node:1"]);
 });
 
 test("of many members that are away, those that went last are kept", () => {
