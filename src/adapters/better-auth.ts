@@ -1,7 +1,7 @@
 import { codeOf } from "../base/error-code.ts";
 import { parseJson } from "../base/parse-json.ts";
 import type { Client } from "../client/connect.ts";
-import { durationMsMax } from "./cookies/cookie-session.ts";
+import { durationMsMax } from "./engine/durations.ts";
 import { KeyValues } from "./engine/key-values.ts";
 import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
 

@@ -1,8 +1,9 @@
 import { promisify } from "node:util";
 import { hiddenField } from "../base/hidden-field.ts";
 import type { DestroyAllResult } from "../client/connect.ts";
-import type { StoredSession } from "./cookies/cookie-session.ts";
-import type { LoadedSession } from "./cookies/cookie-sessions.ts";
+import type { LoadedSession } from "./connect/connect-sessions.ts";
+import { takeLogout, watchLogouts } from "./connect/own-calls.ts";
+import type { StoredSession } from "./connect/stored-cookie.ts";
 import { reserving } from "./engine/attributes.ts";
 import {
   type Answer,
@@ -14,22 +15,22 @@ import {
   settleSoon,
 } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { type ConnectRedisOptions, fromConnectRedis } from "./express/connect-redis-options.ts";
 import { Session, Store } from "./express/express-base.ts";
 import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts";
-import type { HttpResponse, Middleware, SessionRequest } from "./express/express-requests.ts";
+import type { Middleware, SessionRequest } from "./express/express-requests.ts";
 import { ExpressSessions, OpenSession, renewsCookie } from "./express/express-sessions.ts";
 import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
+import type { HttpResponse } from "./http/http-response.ts";
+import { keepAlive } from "./http/keep-alive.ts";
 import { withImports } from "./imports/with-imports.ts";
 import * as logins from "./login/logins.ts";
-import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
 
-export type { StoredSession } from "./cookies/cookie-session.ts";
+export type { StoredSession } from "./connect/stored-cookie.ts";
 export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 
 type Generate = (request: SessionRequest) => void;

@@ -1,7 +1,9 @@
 import { hiddenField } from "../base/hidden-field.ts";
 import { lru } from "../base/lru.ts";
-import type { StoredSession } from "./cookies/cookie-session.ts";
-import { CookieSessions } from "./cookies/cookie-sessions.ts";
+import { fastifyMetadataName as metadataName } from "../base/stored-names.ts";
+import { ConnectSessions } from "./connect/connect-sessions.ts";
+import { takeLogout, watchLogouts } from "./connect/own-calls.ts";
+import type { StoredSession } from "./connect/stored-cookie.ts";
 import { reserving } from "./engine/attributes.ts";
 import type { Baseline } from "./engine/baseline.ts";
 import {
@@ -13,28 +15,20 @@ import {
   settleDone,
 } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { keepAlive } from "./engine/keep-alive.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { withoutDetails } from "./engine/public-error.ts";
-import { ClosableStore } from "./engine/store-base.ts";
+import type { MissedId } from "./engine/rotations.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
-import type { HttpResponse } from "./express/express-requests.ts";
-import { sendAfter } from "./express/socket-hold.ts";
+import { generationOf, isMovable, moveTo, replacedBy, sessionGone } from "./fastify/generations.ts";
+import type { HttpResponse } from "./http/http-response.ts";
+import { keepAlive } from "./http/keep-alive.ts";
+import { cookiesExcept } from "./http/outdated-cookie.ts";
+import { sendAfter } from "./http/socket-hold.ts";
 import { withImports } from "./imports/with-imports.ts";
 import { limits } from "./limits.ts";
-import {
-  generationOf,
-  isMovable,
-  metadataName,
-  moveTo,
-  replacedBy,
-  sessionGone,
-} from "./login/fastify-generations.ts";
-import { cookiesExcept } from "./login/outdated-cookie.ts";
-import { takeLogout, watchLogouts } from "./login/own-logouts.ts";
-import type { MissedId } from "./login/rotations.ts";
+import { ClosableStore } from "./login/store-base.ts";
 
-export type { StoredSession } from "./cookies/cookie-session.ts";
+export type { StoredSession } from "./connect/stored-cookie.ts";
 export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 
 /** The parts of Fastify that are used, declared here because an app may not have its types. */
@@ -109,7 +103,7 @@ const sessionLike = reserving(
  * Without a callback, a method returns a promise. `StoreBase` lists its events.
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
-  readonly #sessions = new CookieSessions(this.engine, sessionLike);
+  readonly #sessions = new ConnectSessions(this.engine, sessionLike);
   readonly #baselines = hiddenField<Baseline>();
   /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
   readonly #guarded = hiddenField<true>();

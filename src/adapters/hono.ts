@@ -1,5 +1,5 @@
 import { hiddenField } from "../base/hidden-field.ts";
-import type { WebRequest } from "./cookies/web-exchange.ts";
+import type { WebRequest } from "./web/web-exchange.ts";
 import { type WebSession, SessioncastStore as WebStore } from "./web.ts";
 
 export type { SessioncastStoreOptions, WebSession } from "./web.ts";

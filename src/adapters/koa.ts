@@ -1,17 +1,17 @@
 import { hiddenField } from "../base/hidden-field.ts";
 import { formerOwnerName, guestValuesName } from "../base/stored-names.ts";
 import type { Session } from "../client/connect.ts";
-import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
 import type { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { keepAlive } from "./engine/keep-alive.ts";
-import { ClosableStore } from "./engine/store-base.ts";
+import { asDuration } from "./engine/durations.ts";
+import type { MissedId } from "./engine/rotations.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
-import { sendAfter } from "./express/socket-hold.ts";
+import { keepAlive } from "./http/keep-alive.ts";
+import { dropCookie } from "./http/outdated-cookie.ts";
+import { sendAfter } from "./http/socket-hold.ts";
 import { Inheritance, lastOwnerOf } from "./login/inheritance.ts";
-import { dropCookie } from "./login/outdated-cookie.ts";
-import type { MissedId } from "./login/rotations.ts";
+import { ClosableStore } from "./login/store-base.ts";
 
 export type SessioncastStoreOptions<Data = unknown> = StoreOptions<Data>;
 

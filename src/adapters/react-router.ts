@@ -3,6 +3,9 @@ import { assign } from "../base/assign.ts";
 import { hiddenField } from "../base/hidden-field.ts";
 import { invalid } from "../client/errors.ts";
 import { checkNames, wrongOption } from "../client/option-values.ts";
+import { cookiesIn } from "./engine/consistency.ts";
+import { limits } from "./limits.ts";
+import { StoreBase } from "./login/store-base.ts";
 import {
   type AnyData,
   engineOf,
@@ -10,10 +13,7 @@ import {
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
-} from "./cookies/request-session.ts";
-import { cookiesIn } from "./engine/consistency.ts";
-import { StoreBase } from "./engine/store-base.ts";
-import { limits } from "./limits.ts";
+} from "./web/request-session.ts";
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
 interface Cookie {

@@ -1,6 +1,8 @@
 import { hiddenField } from "../base/hidden-field.ts";
 import { invalid } from "../client/errors.ts";
 import type { Duration } from "../client/option-values.ts";
+import { removeSymbols } from "./login/inheritance.ts";
+import { StoreBase } from "./login/store-base.ts";
 import {
   type AnyData,
   engineOf,
@@ -8,19 +10,17 @@ import {
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
-} from "./cookies/request-session.ts";
-import { type CookieOptions, choiceOf, SessionCookie } from "./cookies/web-cookie.ts";
+} from "./web/request-session.ts";
+import { type CookieOptions, choiceOf, SessionCookie } from "./web/web-cookie.ts";
 import {
   type Exchange,
   exchangeOf,
   type ResponseTarget,
   type SessionSource,
-} from "./cookies/web-exchange.ts";
-import { StoreBase } from "./engine/store-base.ts";
-import { removeSymbols } from "./login/inheritance.ts";
+} from "./web/web-exchange.ts";
 
-export type { CookieOptions } from "./cookies/web-cookie.ts";
-export type { Cookies } from "./cookies/web-exchange.ts";
+export type { CookieOptions } from "./web/web-cookie.ts";
+export type { Cookies } from "./web/web-exchange.ts";
 
 export interface SessioncastStoreOptions<Data = AnyData> extends RequestSessionOptions<Data> {
   /** The name and attributes of the session cookie. */
@@ -59,7 +59,7 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   logout(): Promise<void>;
 }
 
-type Opening = Promise<CookieSession | undefined>;
+type Opening = Promise<OpenWebSession | undefined>;
 
 /** A session store for frameworks without a store interface, such as Next.js and SvelteKit. */
 export class SessioncastStore<
@@ -93,18 +93,18 @@ export class SessioncastStore<
   }
 
   /** Always reloads, since a long request may open its session again to notice a logout. */
-  async #open(exchange: Exchange, opening: Opening | undefined): Promise<CookieSession> {
+  async #open(exchange: Exchange, opening: Opening | undefined): Promise<OpenWebSession> {
     const known = opening && (await opening);
     if (known !== undefined && known.id === undefined) return known;
     const session = await this.#sessions.open(known ? [known.id] : this.#cookie.read(exchange));
     if (known?.isCurrent(session)) return known;
     if (exchange.isNextAction) removeSymbols(session.data);
-    return new CookieSession(session, this.#sessions, this.#cookie, exchange);
+    return new OpenWebSession(session, this.#sessions, this.#cookie, exchange);
   }
 }
 
 /** Sets the cookie only for a new id, so that a slow response cannot overwrite a login's. */
-class CookieSession implements WebSession {
+class OpenWebSession implements WebSession {
   readonly #session: RequestSession;
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;

@@ -113,6 +113,8 @@ export const guestName = "sessioncast.guest";
  * never takes its values for a guest's. Its value is not read.
  */
 export const loginName = "sessioncast.loginKey";
+/** The key under which @fastify/session keeps the generation of a session. */
+export const fastifyMetadataName = "__fastifySessionMetadata";
 
 // The ids of notes
 

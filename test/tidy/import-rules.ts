@@ -204,6 +204,19 @@ function peerStateLeaks(path: string, text: string): Violation[] {
   });
 }
 
+/** The same for the stores. The files that the package exports come last. */
+const storeOrder = [
+  "limits.ts",
+  "engine",
+  "login",
+  "imports",
+  "http",
+  "connect",
+  "express",
+  "fastify",
+  "web",
+];
+
 /** Only the stores' engine changes a baseline, and only the stores that replace connect-redis know of imports. */
 const storeImporters: Readonly<Record<string, readonly string[]>> = {
   "engine/tracked-baseline.ts": ["engine/session-engine.ts", "engine/session-writes.ts"],
@@ -211,6 +224,8 @@ const storeImporters: Readonly<Record<string, readonly string[]>> = {
 };
 
 function judgeStoreImport(path: string, target: string): string | undefined {
+  const disorder = judgeOrder("src/adapters/", storeOrder, path, target);
+  if (disorder !== undefined) return disorder;
   const isIn = (file: string, place: string) => file.startsWith(`src/adapters/${place}`);
   const [place, importers] =
     Object.entries(storeImporters).find(([each]) => isIn(target, each)) ?? [];

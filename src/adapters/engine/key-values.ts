@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { endName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { wrongOption } from "../../client/option-values.ts";
-import { asDuration } from "../cookies/cookie-session.ts";
 import type { Attribute } from "./attributes.ts";
+import { asDuration } from "./durations.ts";
 import { endOf, isOver } from "./fixed-end.ts";
 import type { SessionEngine } from "./session-engine.ts";
 

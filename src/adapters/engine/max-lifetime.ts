@@ -1,9 +1,9 @@
 import { sinceName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { durationOption } from "../../client/option-values.ts";
-import { tagOf } from "../login/rotations.ts";
 import { ackLocal } from "./acks.ts";
 import { type Attributes, valuesOf } from "./attributes.ts";
+import { tagOf } from "./digests.ts";
 import { ignoreTooLarge } from "./ignored-errors.ts";
 import { withoutOverflow } from "./overflow.ts";
 import type { SessionSource, SourceParts } from "./session-source.ts";

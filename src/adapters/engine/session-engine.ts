@@ -18,13 +18,12 @@ import {
 } from "../../client/connect.ts";
 import type { ConnectionEvent } from "../../client/connection.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { Cutoff } from "../login/cutoff.ts";
-import { type MissedId, type ReplacedId, Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import type { Attribute } from "./attributes.ts";
 import type { Baseline, State } from "./baseline.ts";
 import { listenWeakly } from "./client-events.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
+import { Cutoff } from "./cutoff.ts";
 import { isOver } from "./fixed-end.ts";
 import { ignoreOutage } from "./ignored-errors.ts";
 import { MaxLifetime } from "./max-lifetime.ts";
@@ -34,6 +33,7 @@ import { forCheck, hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-m
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
+import { type MissedId, type ReplacedId, Rotations } from "./rotations.ts";
 import { OwnSessions, type SessionSource, type SourceWrapper } from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
 import { Snapshot, unknownOwner } from "./snapshot.ts";

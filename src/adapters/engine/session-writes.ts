@@ -1,17 +1,16 @@
 import { endName, overflowName, reservedPrefix, sinceName } from "../../base/stored-names.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
-import type { Cutoff } from "../login/cutoff.ts";
-import type { Inheritance } from "../login/inheritance.ts";
-import type { Rotations } from "../login/rotations.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, storedValuesOf } from "./attributes.ts";
+import type { Cutoff } from "./cutoff.ts";
 import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { MaxLifetime } from "./max-lifetime.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, withOverflow } from "./overflow.ts";
 import { forCheck, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
+import type { Rotations } from "./rotations.ts";
 import type { SessionSource, SourceParts } from "./session-source.ts";
 import type { Changes, Owner, Snapshot } from "./snapshot.ts";
 import type { TrackedBaseline } from "./tracked-baseline.ts";
@@ -25,7 +24,9 @@ export interface Wanted {
   /** The result of `Owners.toSave`. */
   readonly owner: Owner | undefined;
   /** Given while the session has no user, to record whose values it holds. */
-  readonly inheritance?: Inheritance | undefined;
+  readonly inheritance?:
+    | { record(id: string, attributes: Map<string, Attribute>): void }
+    | undefined;
   /** Whether the attributes replace whatever is stored, even if none has changed, or the store merges. */
   readonly isWhole?: boolean | undefined;
   /** Whether a new session also replaces every other that the source has under its id. */

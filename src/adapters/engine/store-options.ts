@@ -9,9 +9,9 @@ import {
   wrongOption,
 } from "../../client/option-values.ts";
 import { failFast, sharesConnection } from "../../client/store-switches.ts";
-import { durationMsMax } from "../cookies/cookie-session.ts";
 import { limits } from "../limits.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
+import { durationMsMax } from "./durations.ts";
 import type { OwnerId } from "./owner-id.ts";
 
 /** A session as the app's functions get it. A guest's lacks fields, and without a type anything goes. */

@@ -1,6 +1,6 @@
 import { importMarksDatabase } from "../../base/import-marks.ts";
 import { warnOnce } from "../../client/option-values.ts";
-import { asDuration } from "../cookies/cookie-session.ts";
+import { asDuration } from "../engine/durations.ts";
 import { type StoreOptions, storeOptionNames } from "../engine/store-options.ts";
 
 /** The options of connect-redis, so that an app only has to change its import. */

@@ -1,11 +1,12 @@
 import type { HiddenField } from "../../base/hidden-field.ts";
+import { ownLogouts } from "../connect/own-calls.ts";
 import type { Callback } from "../engine/callback.ts";
 import type { Visit } from "../engine/consistency.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
-import { dropCookie, hasCookieWith } from "../login/outdated-cookie.ts";
-import { ownLogouts } from "../login/own-logouts.ts";
+import { type HttpResponse, replace } from "../http/http-response.ts";
+import { dropCookie, hasCookieWith } from "../http/outdated-cookie.ts";
 import { Cookie } from "./express-base.ts";
-import { type HttpResponse, replace, type SessionRequest } from "./express-requests.ts";
+import type { SessionRequest } from "./express-requests.ts";
 import type { ExpressSessions, OpenSession } from "./express-sessions.ts";
 
 /** What all requests of one store share. */

@@ -1,11 +1,11 @@
 import { endName, storeMarkName } from "../../base/stored-names.ts";
+import { ConnectSessions, isEmpty } from "../connect/connect-sessions.ts";
 import {
   attributeWithCookie,
   cookieEndOf,
   type StoredSession,
   timeOf,
-} from "../cookies/cookie-session.ts";
-import { CookieSessions, isEmpty } from "../cookies/cookie-sessions.ts";
+} from "../connect/stored-cookie.ts";
 import { isComposite, reserving } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -37,7 +37,7 @@ export class OpenSession {
 }
 
 /** Adds what only express-session asks of a store: touches, and requests that renew nothing. */
-export class ExpressSessions extends CookieSessions {
+export class ExpressSessions extends ConnectSessions {
   constructor(engine: SessionEngine) {
     super(engine, plainLike);
   }

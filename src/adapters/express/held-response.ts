@@ -1,9 +1,10 @@
 import { type Callback, settle } from "../engine/callback.ts";
+import { type HttpResponse, replace } from "../http/http-response.ts";
+import { abortResponse, canHoldSocket, holdSocket } from "../http/socket-hold.ts";
 import { limits } from "../limits.ts";
 import type { ExpressExchange } from "./express-exchange.ts";
-import { type HttpResponse, interceptSave, replace } from "./express-requests.ts";
+import { interceptSave } from "./express-requests.ts";
 import type { ResponseDraft } from "./response-draft.ts";
-import { abortResponse, canHoldSocket, holdSocket } from "./socket-hold.ts";
 
 /**
  * Holds back every byte of a response while a save of its session is unconfirmed, and withdraws it

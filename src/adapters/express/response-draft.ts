@@ -1,4 +1,4 @@
-import { type HttpResponse, type Output, replace } from "./express-requests.ts";
+import { type HttpResponse, type Output, replace } from "../http/http-response.ts";
 
 /** The headers that describe a page or a redirect, and would be wrong on an error response. */
 const pageHeaders = [

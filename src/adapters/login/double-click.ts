@@ -5,9 +5,9 @@
 import { setTimeout } from "node:timers/promises";
 import type { Session } from "../../client/connect.ts";
 import { withAttributes } from "../engine/attributes.ts";
+import type { ReplacedId } from "../engine/rotations.ts";
 import { limits } from "../limits.ts";
 import { valueDigestOf } from "./inheritance.ts";
-import type { ReplacedId } from "./rotations.ts";
 
 type Values = Record<string, unknown>;
 

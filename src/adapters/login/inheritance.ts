@@ -4,9 +4,9 @@ import { formerOwnerName, guestValuesName, reservedPrefix } from "../../base/sto
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributeOf } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
+import { digestOf } from "../engine/digests.ts";
 import { hasGuessedOwner } from "../engine/owner-marks.ts";
 import { type Owner, type ReadonlySnapshot, Snapshot } from "../engine/snapshot.ts";
-import { digestOf } from "./rotations.ts";
 
 const noncePattern = /\n[0-9a-f-]{36}$/;
 const inspectKey = Symbol.for("nodejs.util.inspect.custom");

@@ -1,15 +1,14 @@
 /** Shows a user's sessions without their ids, which are credentials, and ends one of them. */
-import { reservedPrefix, storeMarkName } from "../../base/stored-names.ts";
+import { fastifyMetadataName, reservedPrefix, storeMarkName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { checkNames } from "../../client/option-values.ts";
 import { reserving, withAttributes } from "../engine/attributes.ts";
+import { digestOf } from "../engine/digests.ts";
 import { endOf, isOver } from "../engine/fixed-end.ts";
 import { isOwnerId, type OwnerId } from "../engine/owner-id.ts";
 import { hasGuessedOwner, ownerMarksIn } from "../engine/owner-marks.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import type { SessionValues } from "../engine/store-options.ts";
-import { metadataName } from "./fastify-generations.ts";
-import { digestOf } from "./rotations.ts";
 
 export interface Login<Values> {
   /** Names the session for `destroyLogin`. It is safe to show, and changes with the session's id. */
@@ -30,7 +29,7 @@ export type Handles = string | readonly string[];
 export type Ended = { count: number; complete: boolean };
 
 /** Fastify's metadata may hold the session's id. */
-const hidden = reserving(null, "__proto__", metadataName);
+const hidden = reserving(null, "__proto__", fastifyMetadataName);
 const never = Number.POSITIVE_INFINITY;
 
 export async function listLogins(

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
 import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
+import type { ReplacedId } from "../../../src/adapters/engine/rotations.ts";
 import { afterFirstLogin } from "../../../src/adapters/login/double-click.ts";
-import type { ReplacedId } from "../../../src/adapters/login/rotations.ts";
 import {
   type LoginOptions,
   SessioncastStore,

@@ -1911,7 +1911,7 @@ const model = "conformance/stores/login-model.slow";
 const logins: readonly PlantedBug[] = [
   {
     name: "a login with a replaced id gets the values of a user",
-    file: "adapters/cookies/request-session.ts",
+    file: "adapters/web/request-session.ts",
     find: "isGuest(stored) ? digestsOf(stored) : []",
     replace: "digestsOf(stored)",
     why: "a password alone leads to the session that has passed the second factor",
@@ -1919,7 +1919,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login with a replaced id needs no user",
-    file: "adapters/cookies/request-session.ts",
+    file: "adapters/web/request-session.ts",
     find: "const owner = engine.owners.of(this.data); const isEmpty",
     replace:
       "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.owners.of(this.data); const isEmpty",
@@ -1936,7 +1936,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "the grace of a login outlasts its logout",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "heirs.length > 0 || isUnderWay",
     replace: "true",
     why: "nobody can log in after a logout",
@@ -1944,7 +1944,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a logout follows the links of one login only",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "ids.size < limits.relatedIdsMax",
     replace: "id === from",
     why: "a session survives the logout after a second factor",
@@ -1952,7 +1952,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "the logins of a double click are not linked",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "twins.length === 0",
     replace: "true",
     why: "the session of the first click survives the logout",
@@ -1985,7 +1985,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login that saves first ends an overlapping one",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "!mayBeLogout || owners.isNamedIn(values)",
     replace: "!mayBeLogout",
     why: "nobody is logged in after a double click, although the store sees the user",
@@ -1993,7 +1993,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login that shows no user survives a logout that regenerates",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "[...heirs, ...records]",
     replace: "[...heirs.filter((heir) => !spared || heir.owner), ...records]",
     why: "a login in progress outlives the logout",
@@ -2009,7 +2009,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login's twin survives a logout that leaves a value",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "owners.areNamed || isEmpty",
     replace: "isEmpty",
     why: "a farewell message keeps the other session of a double click alive",
@@ -2059,7 +2059,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login without owner counts as a logout if it saves first",
-    file: "adapters/login/rotations.ts",
+    file: "adapters/engine/rotations.ts",
     find: "owners.areNamed || isEmpty",
     replace: "true",
     why: "nobody is logged in after a double click",
@@ -2068,7 +2068,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login without owner takes every session for a guest's",
-    file: "adapters/cookies/request-session.ts",
+    file: "adapters/web/request-session.ts",
     find: "!wasGuest && !isFurtherStep",
     replace: "false",
     why: "the next user inherits the values",
@@ -2076,7 +2076,7 @@ const logins: readonly PlantedBug[] = [
   },
   {
     name: "a login trusts a guest's mark that was copied from another id",
-    file: "adapters/cookies/request-session.ts",
+    file: "adapters/web/request-session.ts",
     find: " && guestTag === tagOf(id)",
     replace: "",
     why: "the next user inherits the values of a user whom an older store has logged in",

@@ -14,7 +14,7 @@ import type { StoreOptions } from "../../../src/adapters/engine/store-options.ts
 import { SessioncastStore as ExpressStore } from "../../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../../src/adapters/fastify.ts";
 import { SessioncastStore as KoaStore } from "../../../src/adapters/koa.ts";
-import { metadataName } from "../../../src/adapters/login/fastify-generations.ts";
+import { fastifyMetadataName as metadataName } from "../../../src/base/stored-names.ts";
 import type { Adapters } from "./release-adapters.ts";
 
 /** What the site may do with the session of a request, whichever framework it is of. */

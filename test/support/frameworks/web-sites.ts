@@ -2,9 +2,9 @@
 import type { TestContext } from "node:test";
 import { Hono } from "hono";
 import { createCookie, type SessionStorage } from "react-router";
-import type { RequestSessionOptions } from "../../../src/adapters/cookies/request-session.ts";
 import { SessioncastStore as HonoStore, type SessionEnv } from "../../../src/adapters/hono.ts";
 import { SessioncastStorage } from "../../../src/adapters/react-router.ts";
+import type { RequestSessionOptions } from "../../../src/adapters/web/request-session.ts";
 import { type WebSession, SessioncastStore as WebStore } from "../../../src/adapters/web.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import {

@@ -5,7 +5,7 @@ import {
   attributeWithCookie,
   cookieFrom,
   idleMsOf,
-} from "../../../src/adapters/cookies/cookie-session.ts";
+} from "../../../src/adapters/connect/stored-cookie.ts";
 import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/engine/attributes.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { Snapshot } from "../../../src/adapters/engine/snapshot.ts";

@@ -1,5 +1,5 @@
 /** Frameworks resend the id that a request came with, even if a login has replaced it since. */
-import type { HttpResponse } from "../express/express-requests.ts";
+import type { HttpResponse } from "./http-response.ts";
 
 type HeaderHolder = Pick<HttpResponse, "getHeader">;
 

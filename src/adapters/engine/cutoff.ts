@@ -2,8 +2,8 @@ import { lru } from "../../base/lru.ts";
 import { cutoffNoteId } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
 import { parseStamp } from "../../client/stamp-text.ts";
-import { ignoreOutage } from "../engine/ignored-errors.ts";
 import { limits } from "../limits.ts";
+import { ignoreOutage } from "./ignored-errors.ts";
 
 /**
  * Tells whether `logout --all` has ended a session since a request has loaded it. The sidecar refuses

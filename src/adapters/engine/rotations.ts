@@ -1,13 +1,13 @@
-import { hash } from "node:crypto";
 import { lru } from "../../base/lru.ts";
 import { notePrefix, returnedMarkName } from "../../base/stored-names.ts";
 import type { Client, Session } from "../../client/connect.ts";
-import { type Ack, ackLocal } from "../engine/acks.ts";
-import type { Baseline, Regeneration } from "../engine/baseline.ts";
-import { ignoreOutage, ignoring } from "../engine/ignored-errors.ts";
-import type { Namespace } from "../engine/namespace.ts";
-import type { Owners } from "../engine/owners.ts";
 import { limits } from "../limits.ts";
+import { type Ack, ackLocal } from "./acks.ts";
+import type { Baseline, Regeneration } from "./baseline.ts";
+import { digestOf } from "./digests.ts";
+import { ignoreOutage, ignoring } from "./ignored-errors.ts";
+import type { Namespace } from "./namespace.ts";
+import type { Owners } from "./owners.ts";
 
 /** The state of a replaced id during its grace period. */
 export interface ReplacedId {
@@ -257,15 +257,6 @@ function linksIn({ attributes }: Session): string[] {
   return Object.entries(attributes).flatMap(([name, id]) =>
     name.startsWith(linkMark) && typeof id === "string" ? id : [],
   );
-}
-
-/** Ties an attribute to one id, so that it does not count in a session to which it was copied. */
-export function tagOf(id: string): string {
-  return digestOf(String(id)).slice(0, 8);
-}
-
-export function digestOf(text: string): string {
-  return hash("sha256", text, "base64url");
 }
 
 /** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */

@@ -1,4 +1,5 @@
 import { type Attribute, attributeOf, type Composite } from "../engine/attributes.ts";
+import { asDuration } from "../engine/durations.ts";
 
 /** A session in the form that express-session and @fastify/session exchange with their stores. */
 export interface StoredSession {
@@ -36,8 +37,6 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ["toJSON", "none"],
   ["data", "none"],
 ]);
-/** The longest duration that the client accepts. A test keeps the two limits equal. */
-export const durationMsMax = 315_360_000_000;
 
 /**
  * Returns the idle timeout that the session's cookie implies: 0 or less if it has expired, and
@@ -167,11 +166,6 @@ export function timeOf(expires: unknown): number | undefined {
 /** Whether two durations differ by at most `slackMs` and by at most 5 %. */
 function isNear(lengthMs: number, otherMs: number, slackMs: number): boolean {
   return Math.abs(lengthMs - otherMs) <= Math.min(slackMs, lengthMs / 20);
-}
-
-/** Rounds a duration up to whole milliseconds, and caps it at what the client accepts. */
-export function asDuration(ms: number): number {
-  return Math.min(Math.ceil(ms), durationMsMax);
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

@@ -8,7 +8,7 @@
  * sets, the store keeps all generations in one record, and replaces it as a whole.
  */
 
-export const metadataName = "__fastifySessionMetadata";
+import { fastifyMetadataName as metadataName } from "../../base/stored-names.ts";
 
 interface Signer {
   sign(value: string): string;

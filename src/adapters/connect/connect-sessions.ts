@@ -12,7 +12,7 @@ import {
   idleMsOf,
   type StoredSession,
   storedLengthOf,
-} from "./cookie-session.ts";
+} from "./stored-cookie.ts";
 
 /** `session` is undefined if it could not be loaded. Each framework makes its own substitute. */
 export interface LoadedSession {
@@ -25,8 +25,8 @@ interface SaveOptions extends Pick<Wanted, "isWhole" | "repeatsCookie"> {
   readonly omitted?: string | undefined;
 }
 
-/** Loads and saves sessions for Express and Fastify, whose session objects contain their cookie. */
-export class CookieSessions {
+/** Loads and saves sessions for Express and Fastify, whose session objects contain their cookie, as in Connect. */
+export class ConnectSessions {
   protected readonly engine: SessionEngine;
   readonly #reserved: object;
 

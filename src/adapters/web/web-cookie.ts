@@ -7,7 +7,7 @@ import {
   warnOnce,
   wrongOption,
 } from "../../client/option-values.ts";
-import { durationMsMax } from "./cookie-session.ts";
+import { durationMsMax } from "../engine/durations.ts";
 import type { Lifetime, LifetimeChoice } from "./request-session.ts";
 import type { CookieAttributes, Exchange } from "./web-exchange.ts";
 

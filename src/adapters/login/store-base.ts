@@ -1,10 +1,10 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../../client/connect.ts";
-import * as logins from "../login/logins.ts";
-import type { OwnerId } from "./owner-id.ts";
-import { SessionEngine } from "./session-engine.ts";
-import type { SourceWrapper } from "./session-source.ts";
-import type { StoreOptions } from "./store-options.ts";
+import type { OwnerId } from "../engine/owner-id.ts";
+import { SessionEngine } from "../engine/session-engine.ts";
+import type { SourceWrapper } from "../engine/session-source.ts";
+import type { StoreOptions } from "../engine/store-options.ts";
+import * as logins from "./logins.ts";
 
 /**
  * What the stores share, apart from that for Express, which must extend express-session's class.

@@ -21,6 +21,8 @@ import {
   withAttributes,
 } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
+import { tagOf } from "../engine/digests.ts";
+import { asDuration, durationMsMax } from "../engine/durations.ts";
 import { endOf } from "../engine/fixed-end.ts";
 import { ignoreTooLarge } from "../engine/ignored-errors.ts";
 import type { OwnerId } from "../engine/owner-id.ts";
@@ -32,8 +34,6 @@ import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
 import { formerOwnerOf, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
-import { tagOf } from "../login/rotations.ts";
-import { asDuration, durationMsMax } from "./cookie-session.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
 export type AnyData = Record<string, any>;

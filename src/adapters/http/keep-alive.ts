@@ -1,8 +1,8 @@
+import type { Baseline } from "../engine/baseline.ts";
+import { endOf } from "../engine/fixed-end.ts";
+import type { SessionEngine } from "../engine/session-engine.ts";
 import { limits } from "../limits.ts";
-import type { Baseline } from "./baseline.ts";
-import { endOf } from "./fixed-end.ts";
 import { type OpenResponse, whileOpen } from "./open-response.ts";
-import type { SessionEngine } from "./session-engine.ts";
 
 /**
  * Lets an unanswered request save its session after the idle timeout, although no save brings an

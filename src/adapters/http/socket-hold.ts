@@ -1,5 +1,5 @@
 import { settle } from "../engine/callback.ts";
-import type { HttpResponse, Outlet } from "./express-requests.ts";
+import type { HttpResponse, Outlet } from "./http-response.ts";
 
 const holds = new WeakMap<Outlet, SocketHold>();
 
