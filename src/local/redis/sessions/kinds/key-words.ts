@@ -17,8 +17,12 @@ const words = {
   login:
     /sess|token|auth|login|ticket|(?<![a-z])sid(?![a-z])|user|uid|account|member|customer|identity|principal|role|admin|mail|csrf|passport|logged|jwt|claims|^(?:sub|data|payload|state)$/i,
   keyRing: /data.?protection/i,
-  /** Laravel has `queues:` after any prefix. The keys of Sidekiq, Resque, RQ and the others begin with their form. */
-  queue: /queues:|^(?:(?:resque:|rq:)?queue:|asynq:|bull:|celery$|dramatiq:|huey\.redis\.)/,
+  /**
+   * Laravel has `queues:` after any prefix, but the whole words `enqueues` and `dequeues` are English.
+   * The keys of Sidekiq, Resque, RQ and the others begin with their form.
+   */
+  queue:
+    /(?<!(?<![A-Za-z])(?:en|de)|En|De)queues:|^(?:(?:resque:|rq:)?queue:|asynq:|bull:|celery$|dramatiq:|huey\.redis\.)/,
 } as const;
 
 /** Whether the key has a random id, and no word before it says that it is no session. */

@@ -111,6 +111,14 @@ test("a list that merely has the word queue in its name takes pushes", async (t)
     assert.equal(await one("RPUSH", key, "song"), ":1", key);
 });
 
+test("the words enqueues and dequeues name no job queue, unless a prefix only ends like them", async (t) => {
+  const { one } = virtualRedis(t);
+  for (const key of ["enqueues:today", "stats:dequeues:1", "job_enqueues:1", "failedDequeues:1"])
+    assert.equal(await one("RPUSH", key, "7"), ":1", key);
+  for (const key of ["gardenqueues:default", "tradequeues:default", "enqueues:queues:default"])
+    assert.match(String(await one("RPUSH", key, "job")), /job queue/, key);
+});
+
 test("an off entry lets a list have the name of a job queue, but off=* does not", async (t) => {
   const logoutRules = ["off=queue:songs:*", "never=queue:mail", "off=*", "off=queues:7"];
   const { one } = virtualRedis(t, { logoutRules });
