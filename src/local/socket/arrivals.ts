@@ -7,25 +7,44 @@ interface Point {
   readonly ms: number;
 }
 
+/** Input that has waited through a stall, and may have filled the socket. */
+interface Backlog {
+  readonly sinceMs: number;
+  /** Until then, new input may come from the client's own buffer. */
+  untilMs: number;
+  /** Where the waiting input ends, and the room in the socket that its requests so far have left. */
+  readonly endOffset: number;
+  roomBytes: number;
+}
+
+/** Where a chunk begins, when it has arrived, and the backlog that it belongs to or follows. */
+interface Chunk extends Point {
+  readonly backlog: Backlog | undefined;
+}
+
 /**
  * Tells since when each request of one connection has waited; overtaken-writes.ts says why that matters.
  *
  * A client whose socket is full keeps further requests in its own buffer, and sends them as soon as the
  * sidecar reads again. So for a moment after such a _backlog_, new input counts as old as the backlog.
  * A request that arrives after the reply to a read of the same record counts only from that reply.
+ *
+ * A socket that was read empty does not show that the client's buffer is, since the client may be slow
+ * to refill it. Only a socket that had room shows that. The kernel charges for each write, so the room
+ * is known once the requests are counted, which is before the first later one begins.
  */
 export class Arrivals {
   readonly #stalls: Stalls;
   readonly #nowMs: () => number;
   #receivedBytes = 0;
   #readMs = Number.NEGATIVE_INFINITY;
-  /** The chunks whose requests have not begun, each with the time since when it has waited. */
-  readonly #chunks: Point[] = [];
-  /** Where the current request begins, and since when it has waited. */
+  /** The chunks whose requests have not begun. */
+  readonly #chunks: Chunk[] = [];
+  /** The chunk and the offset at which the current request begins, and since when it has waited. */
+  #chunk: Chunk = { offset: 0, ms: Number.NEGATIVE_INFINITY, backlog: undefined };
   #offset = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
-  #backlogSinceMs = Number.NEGATIVE_INFINITY;
-  #backlogUntilMs = Number.NEGATIVE_INFINITY;
+  #backlog: Backlog | undefined;
   /** For each record that was read during a backlog: how much had been received at the reply. */
   #replies: Map<string, Point> | undefined;
   #pausedMs: number | undefined;
@@ -39,14 +58,15 @@ export class Arrivals {
   received(bytes: number): void {
     const nowMs = this.#nowMs();
     const arrivalMs = this.#stalls.arrivalOf(this.#readMs, nowMs);
-    const sentMs = arrivalMs < this.#backlogUntilMs ? this.#backlogSinceMs : arrivalMs;
     const mayHaveBeenFull = bytes >= limits.localBacklogBytesMin;
     if (mayHaveBeenFull && nowMs - arrivalMs >= limits.localStallMsMin)
-      this.#beginBacklog(sentMs, nowMs);
+      this.#beginBacklog(arrivalMs, nowMs, bytes);
+    const backlog = this.#backlogAt(arrivalMs);
     const chunks = this.#chunks;
-    const isLater = sentMs >= (chunks.at(-1)?.ms ?? this.#sentMs) + limits.localArrivalStepMs;
-    if (isLater && chunks.length < limits.localArrivalsMax)
-      chunks.push({ offset: this.#receivedBytes, ms: sentMs });
+    const last = chunks.at(-1) ?? this.#chunk;
+    const isOther = arrivalMs >= last.ms + limits.localArrivalStepMs || backlog !== last.backlog;
+    if (isOther && chunks.length < limits.localArrivalsMax)
+      chunks.push({ offset: this.#receivedBytes, ms: arrivalMs, backlog });
     this.#receivedBytes += bytes;
     this.#readMs = nowMs;
   }
@@ -61,17 +81,26 @@ export class Arrivals {
     if (pausedMs === undefined) return;
     const nowMs = this.#nowMs();
     this.#pausedMs = undefined;
-    if (pausedMs < this.#backlogUntilMs) this.#backlogUntilMs += nowMs - pausedMs;
-    else if (nowMs - pausedMs >= limits.localStallMsMin) this.#beginBacklog(pausedMs, nowMs);
+    const backlog = this.#backlogAt(pausedMs);
+    if (nowMs - pausedMs >= limits.localStallMsMin)
+      this.#beginBacklog(pausedMs, nowMs, limits.localSocketRoomBytes);
+    else if (backlog !== undefined) backlog.untilMs += nowMs - pausedMs;
   }
 
   /** The request that begins at this offset is the current one from now on. */
   begin(offset: number): void {
     const chunks = this.#chunks;
     this.#offset = offset;
-    while (chunks.length > 0 && (chunks[0] as Point).offset <= offset)
-      this.#sentMs = (chunks.shift() as Point).ms;
-    if (this.#sentMs >= this.#backlogUntilMs) this.#replies = undefined;
+    while (chunks.length > 0 && (chunks[0] as Chunk).offset <= offset)
+      this.#chunk = chunks.shift() as Chunk;
+    const { ms, backlog } = this.#chunk;
+    this.#sentMs = ms;
+    if (backlog !== undefined) {
+      if (offset < backlog.endOffset) backlog.roomBytes -= limits.localWriteChargeBytes;
+      else if (backlog.roomBytes > 0) backlog.untilMs = Number.NEGATIVE_INFINITY;
+      if (backlog.roomBytes <= 0) this.#sentMs = backlog.sinceMs;
+    }
+    if (this.#backlogAt(this.#sentMs) === undefined) this.#replies = undefined;
   }
 
   /** Since when the current request has waited, if it concerns this record. */
@@ -90,9 +119,20 @@ export class Arrivals {
       if (replies.size < limits.localBacklogReadsMax) replies.getOrInsert(id, reply);
   }
 
-  #beginBacklog(sinceMs: number, nowMs: number): void {
-    this.#backlogSinceMs = sinceMs;
-    this.#backlogUntilMs = nowMs + limits.localBacklogMs;
+  #backlogAt(ms: number): Backlog | undefined {
+    const backlog = this.#backlog;
+    return backlog !== undefined && ms < backlog.untilMs ? backlog : undefined;
+  }
+
+  /** A backlog that has not ended goes on, and its socket counts as full. */
+  #beginBacklog(sinceMs: number, nowMs: number, waitingBytes: number): void {
+    const earlier = this.#backlogAt(sinceMs);
+    this.#backlog = {
+      sinceMs: earlier?.sinceMs ?? sinceMs,
+      untilMs: nowMs + limits.localBacklogMs,
+      endOffset: this.#receivedBytes + waitingBytes,
+      roomBytes: earlier === undefined ? limits.localSocketRoomBytes - waitingBytes : 0,
+    };
     this.#replies = new Map();
   }
 }

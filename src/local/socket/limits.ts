@@ -38,6 +38,12 @@ export const limits = {
   localGivenUpMs: 1_000,
   /** Even the smallest requests of a session library fill a socket only with more than this. */
   localBacklogBytesMin: 4_096,
+  /**
+   * A socket surely has room while its bytes, plus this charge for each request, stay below one read of
+   * the sidecar. Linux charges up to twice as much, and gives a socket 208 KiB.
+   */
+  localSocketRoomBytes: 65_536,
+  localWriteChargeBytes: 1_024,
   /** How long a client may take to send what its full socket had held back; see `Arrivals`. */
   localBacklogMs: 1_000,
   /** The reads that a connection remembers meanwhile. */

@@ -139,6 +139,8 @@ export interface Command {
   readonly keyCountAt?: number;
   /** Returns its list of keys or items if it may run in pieces. */
   readonly list?: (args: Arguments) => ArgumentList | undefined;
+  /** Its reply shows the value of its key, although it is no read. */
+  readonly showsValue?: true;
   /** Its reply shows the TTL of its key. */
   readonly showsTtl?: true;
   /** It concerns all keys, which a joining node does not know. */

@@ -258,7 +258,7 @@ export const stringCommands: readonly Command[] = [
   { name: "setnx", arity: 3, ...updatesKey, run: setMany(true) },
   { name: "getset", arity: 3, ...updatesKey, run: getAndSet },
   { name: "getdel", arity: 2, ...removesKey, lease: "always", run: reading(getAndDelete) },
-  { name: "getex", arity: -2, ...writesKey, run: getAndExpire },
+  { name: "getex", arity: -2, ...writesKey, showsValue: true, run: getAndExpire },
   { name: "mget", arity: -2, access: "read", keys: allKeys, list: listOfKeys, run: getMany },
   {
     name: "mset",

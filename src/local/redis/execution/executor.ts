@@ -87,7 +87,8 @@ export class Executor {
       else if (!call.isQueued && isOvertaken(call)) reply.refuse("writeOvertaken");
       else {
         command.run(call);
-        if (command.access === "read") call.client.connection.arrivals.shown(call.ids);
+        if (command.access === "read" || command.showsValue)
+          call.client.connection.arrivals.shown(call.ids);
       }
       calls.end(startMs);
       return undefined;

@@ -86,7 +86,7 @@ for (const [name, meanwhile, waiting, expected] of running) {
 test("a save runs if it follows the reply to a read, also behind a full socket [slow]", async (t) => {
   const { afterStall, shown } = await site(t);
   const page: Call = async (client) => {
-    await client.set("large", { text: "x".repeat(10_000) });
+    await client.set("large", { text: "x".repeat(70_000) });
     await assert.rejects(client.set("s", { cart: "old" }), { code: "SESSIONCAST_NOT_DONE" });
     await client.get("s");
     await client.set("s", { cart: "newer" });

@@ -128,14 +128,40 @@ for (const [pauseMs, expected] of [
   });
 }
 
-test("a refused write runs when its client sends it again", async (t) => {
-  const { send, reply, stall } = site(t);
-  await stall("SET k new");
-  send("SET k old");
-  assert.equal(await reply(), refused);
-  send("SET k old");
-  assert.equal(await reply(), "+OK");
-});
+for (const bytes of [3, 5_000, 50_000]) {
+  test(`a refused write of ${bytes} bytes runs when its client sends it again`, async (t) => {
+    const { send, reply, stall } = site(t);
+    const save = `SET k ${"x".repeat(bytes)}`;
+    await stall("SET k new");
+    send(save);
+    assert.equal(await reply(), refused);
+    send(save);
+    assert.equal(await reply(), "+OK");
+  });
+}
+
+/** Each of these may be a write of its own, and Linux takes fewer than 300 writes. */
+const fillsSocket = Array(160).fill("GET the-session-of-another-user").join(", ");
+
+for (const [socket, waiting, expected] of [
+  ["with room", `INCR counter, ECHO ${"x".repeat(5_000)}`, "+OK"],
+  ["full of requests", `INCR counter, ${fillsSocket}`, refused],
+  ["full of bytes", `INCR counter, ECHO ${"x".repeat(70_000)}`, refused],
+] as const) {
+  for (const isAnswered of [true, false]) {
+    test(`a write ${isAnswered ? "after" : "before"} the replies to a socket ${socket} gets ${expected}`, async (t) => {
+      const { send, reply, stall } = site(t);
+      await stall("SET k new");
+      send(waiting);
+      if (isAnswered) await reply();
+      send("SET k mine");
+      assert.equal(await reply(), expected);
+      // A refusal does not show that the client's buffer is empty.
+      send("SET k again");
+      assert.equal(await reply(), expected);
+    });
+  }
+}
 
 test("a write that follows a waiting read of another key has not waited", async (t) => {
   const { send, reply, stall } = site(t);
@@ -147,11 +173,13 @@ test("a write that follows a waiting read of another key has not waited", async 
 
 test("behind a full socket a write is old, unless it follows the reply to a read", async (t) => {
   const { cluster, send, reply, stall } = site(t);
-  await stall("MSET read new unread new");
-  send(`GET read, ECHO ${"x".repeat(limits.localBacklogBytesMin)}`);
+  await stall("MSET read new renewed new unread new");
+  send(`GET read, GETEX renewed EX 60, ${fillsSocket}`);
   await reply();
-  send("SET read newer");
-  assert.equal(await reply(), "+OK");
+  for (const key of ["read", "renewed"]) {
+    send(`SET ${key} newer`);
+    assert.equal(await reply(), "+OK", key);
+  }
   send("GET unread, SET unread old");
   assert.equal(await reply(), refused);
   cluster.advance(limits.localBacklogMs);
