@@ -246,8 +246,14 @@ export class Discovery {
 
   /** Whether the names list all peers but this one, long after it fell silent. */
   #wasNeverListed({ address, lastHeardMs }: Peer): boolean {
-    if (!this.seeds.areConfigured || this.#nowMs < lastHeardMs + limits.nodeMissingMs) return false;
-    if (this.seeds.unresolved.length > 0 || this.#isListed(address)) return false;
+    return this.#nowMs >= lastHeardMs + limits.nodeMissingMs && this.isUnlisted(address);
+  }
+
+  /** Whether the names list all peers that are up, but not this address. */
+  isUnlisted(address: Address): boolean {
+    const { seeds } = this;
+    if (!seeds.areConfigured || seeds.unresolved.length > 0 || this.#isListed(address))
+      return false;
     return this.#parts.peers.up().every((peer) => this.#isListed(peer.address));
   }
 

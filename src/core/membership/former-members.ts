@@ -1,12 +1,13 @@
 import type { BootId, Member } from "../../protocol/frames.ts";
 import { bootWithTag, startMsOf, tagOf } from "../../session/stamp.ts";
+import type { Address } from "../outbox.ts";
 import type { KnownMember } from "./known-member.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import { continues, missingOf, type Survivor } from "./survivors.ts";
 
-/** A member that still ran when this node stopped. */
+/** A member that was running or unreachable when this node stopped. */
 interface Former {
   readonly member: Member;
   /** Undefined for a member that only the file `network` has. */
@@ -29,6 +30,7 @@ interface Former {
 export class FormerMembers {
   readonly #peers: PeerTable;
   readonly #nodesExpected: number;
+  readonly #isUnlisted: (address: Address) => boolean;
   #all: readonly Former[] = [];
   /** When this node's last run ended, as far as its disk knows. */
   #endMs = 0;
@@ -36,9 +38,10 @@ export class FormerMembers {
   #nowMs = 0;
   #wallMs = 0;
 
-  constructor(peers: PeerTable, nodesExpected: number) {
+  constructor(peers: PeerTable, nodesExpected: number, isUnlisted: (address: Address) => boolean) {
     this.#peers = peers;
     this.#nodesExpected = nodesExpected;
+    this.#isUnlisted = isUnlisted;
   }
 
   /** Takes the members from the disk, which tells them apart better than an address does. */
@@ -129,8 +132,9 @@ export class FormerMembers {
       const isBack = survivor
         ? !absent.includes(survivor)
         : met.some((peer) => this.#standsFor(peer, former));
+      const isGivenUp = areAllUp || this.#isOld(former) || this.#isRetired(former);
       if (isBack) former.state = "back";
-      else if (areAllUp || this.#isOld(former) || up.some((peer) => this.#accounts(peer, former)))
+      else if (isGivenUp || up.some((peer) => this.#accounts(peer, former)))
         former.state = "accounted";
     }
   }
@@ -143,6 +147,14 @@ export class FormerMembers {
     if (goneMs === undefined) return this.#nowMs >= this.#readyMs + limits.peerForgetMs;
     // The time is unknown before the first tick.
     return this.#wallMs > 0 && Math.abs(this.#wallMs - goneMs) >= limits.peerForgetMs;
+  }
+
+  /**
+   * Whether the member was silent in the last run already, and the configured names have dropped it.
+   * One that still ran may only have moved, as a pod does with its disk.
+   */
+  #isRetired({ member, goneMs }: Former): boolean {
+    return goneMs !== undefined && this.#nowMs >= this.#readyMs && this.#isUnlisted(member.address);
   }
 
   /** Whether the peer is this member, and so remembers who ran beside it. */

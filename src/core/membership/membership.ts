@@ -60,7 +60,8 @@ export class Membership {
     const { greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
     const readySeeds = new Seeds(options.readySeeds ?? []);
-    const former = new FormerMembers(peers, options.nodesExpected ?? 0);
+    const isUnlisted = (address: Address) => this.discovery.isUnlisted(address);
+    const former = new FormerMembers(peers, options.nodesExpected ?? 0, isUnlisted);
     this.former = former;
     this.discovery = new Discovery(
       { ...parts, greeter, failureDetector, former },

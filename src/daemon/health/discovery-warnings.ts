@@ -108,9 +108,9 @@ function formerWarnings({ membership, evidence }: Replica): Warning[] {
     .filter(({ name, address }) => !survivors.includes(name) && !addresses.includes(address));
   if (members.length === 0) return [];
   const text =
-    `${describeMembers(members)}: still ran when this node stopped, and has not answered since, so ` +
-    "this node may lack logins and logouts from there: start it, or check that firewalls pass UDP; " +
-    "if it is gone for good, set gossip.nodesExpected to the number of nodes that are left";
+    `${describeMembers(members)}: was running or unreachable when this node stopped, and has not ` +
+    "answered since, so this node may lack logins and logouts from there: start it, or check that " +
+    "firewalls pass UDP; if it is gone for good, set gossip.nodesExpected to the number of nodes that are left";
   return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
 }
 

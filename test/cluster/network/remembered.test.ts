@@ -87,7 +87,7 @@ test("doctor fails on a node that is cut off after a restart, but not on its clo
       const { code, stdout } = await runCommand([command, "--socket", node.socket]);
       return code === exitCode && pattern.test(stdout);
     }, `${command} says ${pattern}`);
-  await says("doctor", 1, /other \(198\.18\.83\.1:\d+\): still ran.*\(members_unreachable\)/s);
+  await says("doctor", 1, /other \(198\.18\.83\.1:\d+\): was running.*\(members_unreachable\)/s);
   await says("metrics", 0, /code="members_unreachable",severity="critical"\} 1/);
   const isComplete = async (sidecar: SidecarProcess) =>
     (await (await sidecar.client()).destroyAll({ owner: "ada" })).complete;

@@ -99,7 +99,10 @@ test("a node that meets no member which it left running starts at once, and warn
     const node = site.stop(1)();
     site.advance(limits.joinAloneMs + 100);
     assert.equal(node.replica.state, "ready");
-    assert.match(warningOf(node), /^members_unreachable: node-0 \(node:0\): still ran/);
+    assert.match(
+      warningOf(node),
+      /^members_unreachable: node-0 \(node:0\): was running or unreachable/,
+    );
   }
   site.linked = () => true;
   site.advance(2_000);
@@ -124,6 +127,37 @@ for (const seeds of [[], ["service"]]) {
     assert(!nodes.some(({ replica }) => replica.partitions.isAnyPartitioned));
   });
 }
+
+for (const [names, listed, isMissed] of [
+  ["have dropped it", [0, 1], false],
+  ["still list it", [0, 1, 2], true],
+  ["lack a running member too", [], true],
+] as const) {
+  test(`a dead member is ${isMissed ? "" : "not "}missed after restarts with names that ${names}`, () => {
+    const site = new Site(3, { mode: "unicast", seeds: ["service"], discoveryMs: 3_000 });
+    site.resolve = () => site.nodes.map(({ address }) => address);
+    site.node(2).kill();
+    site.advance(2 * limits.downAfterMs);
+    const starts = [site.stop(0), site.stop(1)];
+    site.resolve = () => listed.map((index) => site.node(index).address);
+    const nodes = starts.map((start) => start());
+    site.advance(5_000);
+    assert(site.ready);
+    for (const node of nodes) {
+      assert.equal(node.replica.discovery.missed().length > 0, isMissed);
+      assert.equal(warningOf(node).includes("node:2"), isMissed);
+    }
+  });
+}
+
+test("a member that still ran is missed although the names have dropped its address", () => {
+  const site = new Site(2, { mode: "unicast", seeds: ["service"] });
+  const start = site.stop(0);
+  site.stop(1);
+  const node = start();
+  site.advance(5_000);
+  assert.match(warningOf(node), /^members_unreachable: node-1/);
+});
 
 test("a node without a disk does not miss a member that its restarted peer has seen leave", () => {
   const site = new Site(3);
