@@ -1,4 +1,5 @@
 import type { BootId, Member } from "../../protocol/frames.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { bootWithTag, startMsOf, tagOf } from "../../session/stamp.ts";
 import type { Address } from "../outbox.ts";
 import type { KnownMember } from "./known-member.ts";
@@ -180,7 +181,19 @@ export class FormerMembers {
     // A peer that came when the member was missed already has only heard of it, and lists no hearsay.
     const hasKnownIt = isMember && startMsOf(peer.boot) <= (goneMs ?? Number.POSITIVE_INFINITY);
     // Peers inherit contacts, also from this node. Only a later one shows that others have run since.
-    return hasKnownIt || (contact?.atMs ?? 0) > Math.max(this.#endMs, goneMs ?? 0);
+    const isLater = (contact?.atMs ?? 0) > Math.max(this.#endMs, goneMs ?? 0);
+    const isCrowdedOut = contact === undefined && goneMs === undefined && this.#hasMovedOn(peer);
+    return hasKnownIt || isLater || isCrowdedOut;
+  }
+
+  /**
+   * Whether the peer was there when this node returned, and boots from after this node's stop fill its
+   * excerpt of contacts. Lost contacts say nothing, since an excerpt prefers them at any age.
+   */
+  #hasMovedOn({ contacts, upSinceMs }: Peer): boolean {
+    if (upSinceMs > this.#readyMs || contacts.length < protocolLimits.historyContactsMax)
+      return false;
+    return contacts.every(({ isLost, atMs }) => isLost || atMs > this.#endMs);
   }
 }
 

@@ -232,6 +232,41 @@ test("a server raises no alarm if all others were replaced while it was off", ()
   site.assertCalmStart();
 });
 
+/** Restarts the server until the contacts in its history frame have no room for older boots. */
+function fillContacts(site: Site, index: number): void {
+  for (let boots = 0; boots < limits.historyContactsMax; boots++) {
+    site.stop(index);
+    site.start(index);
+    site.settle();
+  }
+}
+
+test("a server raises no alarm if its peers have seen many starts since the others left [slow]", () => {
+  const site = new Site();
+  site.stop(0);
+  site.launch();
+  site.launch();
+  site.settle();
+  site.stop(1, 2);
+  fillContacts(site, 4);
+  site.start(0);
+  site.assertCalmStart();
+});
+
+test("many starts of a server that has only heard of a missed member do not end the miss [slow]", () => {
+  const site = withoutLast();
+  site.launch();
+  site.settle();
+  fillContacts(site, 3);
+  for (const index of [0, 1]) {
+    site.stop(index);
+    site.start(index);
+    site.settle();
+  }
+  site.advance(2 * limits.membersWatchMs);
+  site.assertMisses("node-2");
+});
+
 test("a server still waits for a member that its peer has only seen fall silent", () => {
   const site = new Site();
   site.stop(0);
