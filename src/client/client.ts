@@ -311,7 +311,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const request = { ...listRequest(options), withKinds: hasKinds, ofLogins: isOfLogins };
     // A list by owner may wait for its turn.
     const reply = traced("list", () =>
-      this.#connection[request.owner ? "requestConfirmed" : "request"](
+      this.#connection[request.owner ? "requestConfirmed" : "requestRead"](
         (writer, requestId) => encodeList(writer, requestId, request),
         (reader) => decodeListReply(reader, request),
       ),
@@ -328,7 +328,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   count(): Promise<number>;
   count(only?: symbol): Promise<number> {
     const verb = only === onlyUnprefixed ? Verb.countUnprefixed : Verb.count;
-    return this.#ask("count", verb, decodeCountReply);
+    return traced("count", () => this.#connection.requestRead(flatRequest(verb), decodeCountReply));
   }
 
   /** Returns the sidecar's statistics. The keys depend on its version. */
@@ -444,7 +444,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const request = { id, atLeast: stamp === undefined ? undefined : parseStamp("atLeast", stamp) };
     const near = this.#near;
     return traced("get", () =>
-      this.#connection.request(
+      this.#connection.requestRead(
         (writer, requestId) => encodeGet(writer, requestId, request),
         (reader) =>
           near ? near.keep(id, reader, mutable) : decodeSession(id, reader, Object(options)),

@@ -74,6 +74,8 @@ interface Link {
   /** The time of the last read, and when the first request that has timed out since was sent. */
   readMs: number;
   unansweredMs: number;
+  /** Until then the sidecar may hold reads, since it was not ready at its greeting. */
+  holdsUntilMs: number;
   stage: "connecting" | "greeting" | "ready";
   /** Whether the sidecar has said that it stops. */
   isEnding: boolean;
@@ -203,6 +205,18 @@ export class Connection {
   readonly #overtimeIfHeard: Overtime = (sentMs) =>
     (this.#link?.readMs ?? 0) > sentMs ? limits.confirmedWriteMsMax : 0;
 
+  /** Sends a read. It outwaits the hold of a starting sidecar that answers the pings meanwhile. */
+  requestRead<T>(encode: Encode, decode: (reader: MsgpackReader) => T): Promise<T> {
+    return this.request(encode, decode, this.#overtimeIfHeld);
+  }
+
+  readonly #overtimeIfHeld: Overtime = (sentMs) =>
+    Math.min(this.#overtimeIfHeard(sentMs), this.#holdLeftMs());
+
+  #holdLeftMs(): number {
+    return Math.ceil((this.#link?.holdsUntilMs ?? 0) - performance.now());
+  }
+
   #pingSoon(): void {
     const delayMs = this.#options.timeoutMs / limits.pingsPerTimeout;
     this.#pingTimer = setTimeout(() => void this.#pingIfWaiting(), delayMs).unref();
@@ -212,7 +226,8 @@ export class Connection {
     // A ping that fails needs no report: the requests that wait fail too.
     if (this.#pending.size > 0 && this.isReady)
       await this.request(flatRequest(Verb.ping), decodeNilReply).catch(() => {});
-    if (this.#pending.size > 0 || this.#postponed.length > 0) this.#pingSoon();
+    if (this.#pending.size > 0 || this.#postponed.length > 0 || this.#holdLeftMs() > 0)
+      this.#pingSoon();
     else this.#pingTimer = undefined;
   }
 
@@ -324,6 +339,7 @@ export class Connection {
       retryTimer: undefined,
       readMs: 0,
       unansweredMs: 0,
+      holdsUntilMs: 0,
       stage: "connecting",
       isEnding: false,
     };
@@ -494,6 +510,10 @@ export class Connection {
       const writer = new MsgpackWriter();
       encodeFlat(writer, trackRequestId, Verb.operator);
       link.socket.write(writer.written());
+    }
+    if (greeting?.state !== "ready") {
+      link.holdsUntilMs = performance.now() + limits.heldReadMsMax;
+      if (this.#pingTimer === undefined) this.#pingSoon();
     }
     link.stage = "ready";
     this.#restartUntilMs = 0;

@@ -3,7 +3,9 @@ export const limits = {
   clientTimeoutMsDefault: 1_000,
   /** A sidecar may take 10 s to send a write and 10 s to confirm it. Only large sessions add to that. */
   confirmedWriteMsMax: 20_000,
-  /** How often within one timeout the client pings a sidecar whose answer to a write is outstanding. */
+  /** A starting sidecar holds reads for 3 s, and may then still be asking its peers. */
+  heldReadMsMax: 4_000,
+  /** How often within one timeout the client pings a sidecar that confirms a write or holds a read. */
   pingsPerTimeout: 4,
   /** The longest time that Node's timers support. */
   timerMsMax: 2_147_483_647,

@@ -7,6 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { Unpackr } from "msgpackr";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { connect, createClient } from "../../../src/client/connect.ts";
+import { limits as localLimits } from "../../../src/local/limits.ts";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
@@ -190,6 +191,64 @@ test("a call by owner outlasts the timeout while it waits for its turn", async (
     ["fulfilled", "fulfilled"],
   );
 });
+
+/** A client whose reads a starting sidecar holds. Time passes in steps, with each ping answered. */
+async function heldReads(t: TestContext) {
+  const replies: (() => void)[] = [];
+  const sidecar = { isAlive: true };
+  const { path, verbs, connections } = await serveSome(t, (socket, [id, verb]) => {
+    const reply = (result: unknown) => socket.write(frameOf([id, 0, result]));
+    if (verb === Verb.hello) socket.write(greetingFrame(undefined, "joining"));
+    if (verb === Verb.get) replies.push(() => reply(null));
+    if (verb === Verb.count) replies.push(() => reply(0));
+    if (verb === Verb.list) replies.push(() => reply([[], ""]));
+    if (verb === Verb.ping && sidecar.isAlive) reply(null);
+  });
+  const wait = stopClock(t);
+  const client = await connect({ socket: path });
+  t.after(() => client.close());
+  const pass = async (ms: number) => {
+    const stepMs = limits.clientTimeoutMsDefault / limits.pingsPerTimeout;
+    for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
+      await wait(stepMs);
+      for (let turns = 0; turns < 4; turns++) await wait(0);
+    }
+  };
+  const read = async () => {
+    const calls = [client.get("s"), client.count(), client.list()];
+    const outcomes = calls.map((call) => call.then(() => "done").catch(({ code }) => code));
+    await until(() => verbs.includes(Verb.list));
+    return { outcomes: Promise.all(outcomes) };
+  };
+  const answer = () => {
+    for (const reply of replies) reply();
+  };
+  return { sidecar, pass, read, answer, connections };
+}
+
+for (const idleMs of [0, 1_000]) {
+  test(`reads from ${idleMs} ms after the greeting outwait the hold of a starting sidecar`, async (t) => {
+    const { pass, read, answer, connections } = await heldReads(t);
+    await pass(idleMs);
+    const { outcomes } = await read();
+    await pass(localLimits.startHoldMs + limits.fetchMsMax - idleMs);
+    answer();
+    assert.deepEqual(await outcomes, ["done", "done", "done"]);
+    assert.equal(connections(), 1);
+  });
+}
+
+for (const cause of ["the starting sidecar is silent", "the hold is over"]) {
+  test(`reads time out as usual if ${cause}`, async (t) => {
+    const { sidecar, pass, read, answer } = await heldReads(t);
+    if (cause === "the hold is over") await pass(limits.heldReadMsMax);
+    else sidecar.isAlive = false;
+    const { outcomes } = await read();
+    await pass(limits.clientTimeoutMsDefault);
+    answer();
+    assert.deepEqual(await outcomes, Array(3).fill(timedOut.code));
+  });
+}
 
 test("the default timeout is at most one second", async (t) => {
   const { path, verbs } = await serveSome(t, greet);
