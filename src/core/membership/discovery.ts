@@ -102,14 +102,20 @@ export class Discovery {
     if (this.#rumours.size < size) this.#greetAll(nowMs);
   }
 
-  /** Asks a rumour's source again, or all peers if it is gone. An unconfirmed rumour expires. */
+  /**
+   * Asks a rumour's source again, or all peers if it is gone. If it no longer lists an unreachable
+   * member, another peer may still miss that, so all are asked too. An unconfirmed rumour expires.
+   */
   #refresh(rumour: Rumour, nowMs: number): void {
     const { member, source, lastMs, refreshMs } = rumour;
-    if (nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs) {
+    const firstRefreshMs = lastMs + refreshMsOf(member);
+    if (nowMs >= firstRefreshMs + limits.rumourGraceMs) {
       this.#rumours.delete(member.boot);
     } else if (nowMs >= refreshMs) {
-      rumour.refreshMs = Number.POSITIVE_INFINITY;
-      const asked = source.state === "up" ? [source] : this.#parts.peers.up();
+      const asksSource = source.state === "up" && refreshMs === firstRefreshMs;
+      const asksAllNext = asksSource && !member.isReachable;
+      rumour.refreshMs = asksAllNext ? nowMs + limits.rumourGraceMs / 2 : Number.POSITIVE_INFINITY;
+      const asked = asksSource ? [source] : this.#parts.peers.up();
       for (const { listRequest } of asked) listRequest.dueMs = nowMs;
     }
   }

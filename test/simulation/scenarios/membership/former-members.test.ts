@@ -149,6 +149,15 @@ test("a new server that was ready first accounts for nobody, and warns too", () 
   site.assertMisses("node-2");
 });
 
+test("new servers keep warning while any peer misses the member, whichever told them", () => {
+  const site = withoutLast();
+  site.launch();
+  site.launch();
+  site.settle();
+  site.advance(2 * limits.membersWatchMs);
+  site.assertMisses("node-2");
+});
+
 test("restarts do not end the miss, also beside a server that has only heard of it", () => {
   const site = withoutLast();
   site.launch();
@@ -256,13 +265,14 @@ test("a server raises no alarm if its peers have seen many starts since the othe
 test("many starts of a server that has only heard of a missed member do not end the miss [slow]", () => {
   const site = withoutLast();
   site.launch();
+  site.launch();
   site.settle();
-  fillContacts(site, 3);
-  for (const index of [0, 1]) {
-    site.stop(index);
-    site.start(index);
-    site.settle();
-  }
+  fillContacts(site, 4);
+  site.assertMisses("node-2");
+  site.stop(0, 1);
+  fillContacts(site, 4);
+  site.start(0);
+  site.settle();
   site.advance(2 * limits.membersWatchMs);
   site.assertMisses("node-2");
 });
