@@ -1,8 +1,9 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { promisify } from "node:util";
 import { hiddenField } from "../base/hidden-field.ts";
 import type { DestroyAllResult } from "../client/connect.ts";
 import type { LoadedSession } from "./connect/connect-sessions.ts";
-import { takeLogout, watchLogouts } from "./connect/own-calls.ts";
+import { announceEnding, logout, takeEnding, watchEnding } from "./connect/own-calls.ts";
 import type { StoredSession } from "./connect/stored-cookie.ts";
 import { reserving } from "./engine/attributes.ts";
 import {
@@ -17,6 +18,7 @@ import {
 import type { Visit } from "./engine/consistency.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
+import { type Ending, revocation } from "./engine/session-source.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { type ConnectRedisOptions, fromConnectRedis } from "./express/connect-redis-options.ts";
 import { Session, Store } from "./express/express-base.ts";
@@ -27,6 +29,7 @@ import { HeldResponse } from "./express/held-response.ts";
 import { ResponseDraft } from "./express/response-draft.ts";
 import type { HttpResponse } from "./http/http-response.ts";
 import { keepAlive } from "./http/keep-alive.ts";
+import { canHoldSocket } from "./http/socket-hold.ts";
 import { withImports } from "./imports/with-imports.ts";
 import * as logins from "./login/logins.ts";
 
@@ -37,6 +40,7 @@ type Generate = (request: SessionRequest) => void;
 
 /** Has every name that express-session's session objects reserve. */
 const sessionLike = reserving(Session.prototype, "id", "req");
+const watched = new WeakSet<object>();
 
 /**
  * A store for express-session that keeps sessions in the local sidecar. Each `session()` middleware
@@ -50,6 +54,8 @@ export class SessioncastStore<Data = unknown> extends Store {
   readonly #parts: StoreParts;
   readonly #exchanges = hiddenField<ExpressExchange>();
   readonly #held = hiddenField<HeldResponse>();
+  /** The session that the running request has loaded. Only that proves whose call a `destroy` is. */
+  readonly #running = new AsyncLocalStorage<OpenSession | undefined>();
   /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
   /** Set while `get` reports to express-session that this replaced id has no session. */
@@ -89,7 +95,12 @@ export class SessioncastStore<Data = unknown> extends Store {
     const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
     const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
       if (loaded === undefined) return callback(error);
-      if (typeof loaded === "object") return callback(null, this.#register(loaded) as S);
+      if (typeof loaded === "object") {
+        const session = this.#register(loaded);
+        // The app's own `get` within a request leaves the request's session in place.
+        if (this.#runningSession()) return callback(null, session as S);
+        return this.#running.run(this.#opened.get(session), callback, null, session as S);
+      }
       this.#replacedId = loaded === "replaced" ? id : undefined;
       try {
         callback(null, null);
@@ -109,10 +120,25 @@ export class SessioncastStore<Data = unknown> extends Store {
     return this.#write(() => this.#set(id, session), callback);
   }
 
-  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
+  /** Ends the session on all nodes. A request's own logout also ends a login that has just replaced its id. */
   destroy(id: string, callback?: Callback): Answer {
-    const end = takeLogout(id) ? "logOut" : "destroy";
-    return this.#write(() => this.#engine[end](id), callback);
+    const ending = takeEnding(id);
+    return this.#write(() => this.#destroy(id, ending), callback);
+  }
+
+  #destroy(id: string, ending: Ending | undefined): Promise<unknown> {
+    const session = ending === undefined ? this.#runningSession() : undefined;
+    const baseline = session && this.#opened.get(session)?.baseline;
+    if (session === undefined || baseline?.id !== id) return this.#engine.destroy(id, ending);
+    return this.#engine.revokeOwn(baseline, () => this.#sessions.attributesOf(session));
+  }
+
+  /** Returns the session of the running request, unless that is answered already. */
+  #runningSession(): object | undefined {
+    const request = this.#running.getStore()?.request;
+    if (request === undefined || this.#exchanges.get(request)?.response.headersSent)
+      return undefined;
+    return request.session ?? undefined;
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
@@ -239,11 +265,21 @@ export class SessioncastStore<Data = unknown> extends Store {
   override regenerate(request: SessionRequest, callback?: Callback): Answer {
     const { sessionID: id = "", session } = request;
     const { baseline } = this.#openOf(id, session ?? {});
-    const release = this.#held.get(request)?.wait();
+    const [held, response] = [this.#held.get(request), this.#exchanges.get(request)?.response];
+    const release = held?.wait();
+    // After the headers the browser cannot get the new id, so the old one has no successor.
+    const isLate = response?.headersSent === true;
+    const isHeld = !isLate && !!held && !!response && canHoldSocket(response);
+    const ending: Ending = isLate ? revocation : { reason: "replacement", isHeld };
     // A subclass may store the session under another id, or do more when it ends.
-    const destroy = promisify((done: Callback) => void this.destroy(id, done));
-    const retire = () =>
-      this.#engine.retire(baseline, this.#exchanges.get(request)?.response, destroy);
+    const destroy = promisify(
+      (done: Callback) => void announceEnding(id, ending, () => this.destroy(id, done)),
+    );
+    const retire = async () => {
+      await destroy();
+      // The app has answered without waiting for the new id.
+      if (!isLate && response?.headersSent) await this.#engine.destroy(id, logout);
+    };
     return answer(callback, (done) =>
       settleDone(retire, (error) => {
         release?.();
@@ -255,12 +291,10 @@ export class SessioncastStore<Data = unknown> extends Store {
         }
         const { session: renewed, sessionID: newId = "" } = request;
         if (error) this.#engine.outages.share(id, newId);
-        else if (renewed)
-          this.#attach(
-            request,
-            renewed,
-            new OpenSession(this.#engine.successorOf(baseline, newId)),
-          );
+        else if (renewed) {
+          const successor = this.#engine.successorOf(baseline, newId, { isEnded: true, isHeld });
+          this.#attach(request, renewed, new OpenSession(successor));
+        }
         done(error);
       }),
     );
@@ -291,7 +325,8 @@ export class SessioncastStore<Data = unknown> extends Store {
    */
   #attach(request: SessionRequest, session: object, open: OpenSession | undefined): void {
     if (open !== undefined) this.#opened.set(session, open);
-    watchLogouts(session, "id");
+    if (open !== undefined) open.request = request;
+    watchLogouts(session);
     const known = this.#exchanges.get(request);
     const response = known?.response ?? (request.res as HttpResponse | undefined);
     if (typeof response?.getHeader !== "function") return;
@@ -323,7 +358,14 @@ export class SessioncastStore<Data = unknown> extends Store {
   #set(id: string, session: object): Promise<void> {
     const open = this.#openOf(id, session);
     this.#opened.set(session, open);
-    return this.#sessions.set(open, session);
+    return this.#sessions.set(open, session, this.#isAppSave(open.request));
+  }
+
+  /** Where the store does not see the end of a response, a save is surely the app's only if there is no response. */
+  #isAppSave(request: SessionRequest | undefined): boolean {
+    if (request === undefined) return false;
+    const exchange = this.#exchanges.get(request);
+    return exchange ? !exchange.isSavingByItself : !("headers" in request) || !!request.upgrade;
   }
 
   /** An object that was not loaded under this id counts as a new session. */
@@ -358,6 +400,14 @@ export class SessioncastStore<Data = unknown> extends Store {
     }
     return [...all.values()];
   }
+}
+
+/** The app may have another copy of express-session than the store. */
+function watchLogouts(session: object): void {
+  const prototype = Object.getPrototypeOf(session);
+  if (watched.has(prototype) || typeof prototype?.destroy !== "function") return;
+  watched.add(prototype);
+  watchEnding(prototype, "destroy", logout, (each) => Reflect.get(each, "id"));
 }
 
 /**

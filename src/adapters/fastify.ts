@@ -1,8 +1,8 @@
 import { hiddenField } from "../base/hidden-field.ts";
-import { lru } from "../base/lru.ts";
-import { fastifyMetadataName as metadataName } from "../base/stored-names.ts";
-import { ConnectSessions } from "./connect/connect-sessions.ts";
-import { takeLogout, watchLogouts } from "./connect/own-calls.ts";
+import { fastifyMetadataName as metadataName, storeIdName } from "../base/stored-names.ts";
+import { ignoreConflict, ignoreOutage } from "../client/ignored-errors.ts";
+import { ConnectSessions, type LoadedSession } from "./connect/connect-sessions.ts";
+import { takeEnding } from "./connect/own-calls.ts";
 import type { StoredSession } from "./connect/stored-cookie.ts";
 import { reserving } from "./engine/attributes.ts";
 import type { Baseline } from "./engine/baseline.ts";
@@ -17,15 +17,23 @@ import {
 import type { Visit } from "./engine/consistency.ts";
 import type { OwnerId } from "./engine/owner-id.ts";
 import { withoutDetails } from "./engine/public-error.ts";
-import type { MissedId } from "./engine/rotations.ts";
+import type { MissedId } from "./engine/session-engine.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
-import { generationOf, isMovable, moveTo, replacedBy, sessionGone } from "./fastify/generations.ts";
-import type { HttpResponse } from "./http/http-response.ts";
+import { generationOf, isMovable, moveTo, requestOf, sessionGone } from "./fastify/generations.ts";
+import {
+  baselineKey,
+  baselineOf,
+  baselines,
+  isAppSave,
+  revealClass,
+  watchClassOf,
+} from "./fastify/plugin-sessions.ts";
+import { StoreIdNotes, storeIds } from "./fastify/store-ids.ts";
+import { type HttpResponse, replace } from "./http/http-response.ts";
 import { keepAlive } from "./http/keep-alive.ts";
 import { cookiesExcept } from "./http/outdated-cookie.ts";
-import { sendAfter } from "./http/socket-hold.ts";
+import { canHoldSocket, holdFor, sendAfter } from "./http/socket-hold.ts";
 import { withImports } from "./imports/with-imports.ts";
-import { limits } from "./limits.ts";
 import { ClosableStore } from "./login/store-base.ts";
 
 export type { StoredSession } from "./connect/stored-cookie.ts";
@@ -74,21 +82,13 @@ interface RequestState {
   id?: string;
   /** The cookie options of the request's session. */
   cookie?: object | undefined;
+  readonly response: HttpResponse;
 }
 
-interface Ending {
+interface Ended {
   readonly id: string;
   readonly error: unknown;
-  readonly wasLive: boolean;
-  /** False for a call by the app's own code, or if the plugin has created another session. */
-  isLogout: boolean;
 }
-
-/**
- * The key under which the baseline travels on the cookie that `get` returns. The plugin copies that
- * cookie into the options of its own session object, which the store first sees in `set`.
- */
-const baselineKey = Symbol("sessioncast.baseline");
 
 /** Has every name that the plugin's session objects reserve. */
 const sessionLike = reserving(
@@ -104,21 +104,13 @@ const sessionLike = reserving(
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #sessions = new ConnectSessions(this.engine, sessionLike);
-  readonly #baselines = hiddenField<Baseline>();
-  /** The baselines whose cookie `#leave` can still drop, if a save finds that the session has ended. */
-  readonly #guarded = hiddenField<true>();
+  readonly #notes = new StoreIdNotes(this.engine);
   readonly #states = hiddenField<RequestState>();
-  /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
-  readonly #placeholders = lru<string, true>(limits.sessionsRemembered);
   /** The current request's state, set only during the synchronous call of the plugin. */
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
-  #ended: Ending | undefined;
-  /**
-   * Without the wrapper, the store first sees one of the plugin's session objects at a save. If a
-   * request is served before that, its logout is "unseen", so each `destroy` counts as one.
-   */
-  #ownLogouts: "none" | "unseen" | "watched" = "none";
+  #ended: Ended | undefined;
+  #knowsPlugin = false;
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options, withImports(options));
@@ -128,10 +120,8 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   get<S = Answer>(id: string, ...none: never[]): Answer | S;
   get<S = Answer>(id: string, callback: ResultCallback<S | null>): Answer;
   get<S>(id: string, callback?: ResultCallback<S | null>): Answer {
-    if (callback && this.#ownLogouts === "none") this.#ownLogouts = "unseen";
-    // The plugin always passes a callback, and nobody else needs a placeholder.
-    const state = callback ? this.#state : { visit: undefined };
-    return respond(callback, (done) => settle(this.#get(id, state) as Promise<S | null>, done));
+    const get = () => this.#get(id, this.#state, callback !== undefined) as Promise<S | null>;
+    return respond(callback, (done) => settle(get(), done));
   }
 
   /**
@@ -156,22 +146,34 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     return respond(callback, (done) => settleDone(save, done));
   }
 
-  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
+  /**
+   * Ends the session with this `sessionId` or `sessionStoreId` on all nodes. A request's own logout also
+   * ends a login that has just replaced its id.
+   */
   destroy(id: string, callback?: Callback): Answer {
-    const isLogout = takeLogout(id) || this.#ownLogouts === "unseen";
+    const ending = takeEnding(id);
+    const ended: Promise<unknown> = ending
+      ? this.engine.destroy(id, ending)
+      : this.#notes.revoke(id);
     return respond(callback, (done) =>
-      settle(this.engine.destroy(id), (error, wasLive = false) =>
-        this.#reportDestroy({ id, error, wasLive, isLogout }, done),
-      ),
+      settle(ended, (error) => this.#reportDestroy({ id, error }, done)),
     );
   }
 
-  override destroyAll(owner: OwnerId, options?: { readonly except?: string | undefined }) {
-    return super.destroyAll(owner, options).catch(refuse);
+  override async destroyAll(
+    owner: OwnerId,
+    options: { readonly except?: string | undefined } = {},
+  ) {
+    const except = await this.#recordIdOf(options.except);
+    return super.destroyAll(owner, { ...options, except }).catch(refuse);
   }
 
-  override listLogins(owner: OwnerId, options?: { readonly current?: string | undefined }) {
-    return super.listLogins(owner, options).catch(refuse);
+  override async listLogins(
+    owner: OwnerId,
+    options: { readonly current?: string | undefined } = {},
+  ) {
+    const current = await this.#recordIdOf(options.current);
+    return super.listLogins(owner, { ...options, current }).catch(refuse);
   }
 
   override destroyLogin(owner: OwnerId, handle: string | readonly string[]) {
@@ -186,7 +188,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
     const outer = (app: App, options: PluginOptions, done: Done) => {
-      app.addHook("onRequest", (request, _reply, next) => this.#enter(request, next));
+      app.addHook("onRequest", (request, reply, next) => this.#enter(request, reply, next));
       app.register(plugin, options);
       app.after(() => {
         app.addHook("onRequest", (request, reply, next) => {
@@ -196,13 +198,10 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
         });
         app.addHook("onSend", (request, reply, _payload, next) => {
           const firstId = this.#states.get(request)?.id;
-          const { session } = request;
           this.#leave(request, reply, options.cookieName || "sessionId");
-          const baseline = session && this.#baselines.get(session);
-          const ending = baseline?.regenerated && this.engine.conclude(baseline, valuesIn(session));
-          const saving = this.engine.unconfirmed(firstId, session?.sessionId) ?? ending;
+          const saving = this.engine.unconfirmed(firstId, request.session?.sessionId);
           if (saving === undefined) next();
-          else sendAfter(reply.raw, Promise.allSettled([saving, ending]), next);
+          else sendAfter(reply.raw, saving, next);
         });
       });
       done();
@@ -211,117 +210,145 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     return Object.assign(outer, { [Symbol.for("skip-override")]: true }) as unknown as P;
   }
 
-  async #get(id: string, state: RequestState | undefined): Promise<StoredSession | null> {
+  /** The plugin always passes a callback, and with the wrapper there is a `state`. */
+  async #get(
+    id: string,
+    state: RequestState | undefined,
+    hasCallback: boolean,
+  ): Promise<StoredSession | null> {
     const loaded = await this.#sessions.load(id, state?.visit);
-    if (loaded === "replaced" && state === undefined) return this.#placeholder(id);
     if (typeof loaded === "string") {
-      if (state !== undefined) state.missed = { id, isReplaced: loaded === "replaced" };
+      if (state === undefined) return this.#getByStoreId(id);
+      state.missed = { id, isReplaced: loaded === "replaced" };
       return null;
     }
-    this.engine.rotations.loaded(id);
-    const { baseline, session = { cookie: {} } } = loaded;
-    if (state !== undefined) state.baseline = baseline;
-    if (state !== undefined) this.#guarded.set(baseline, true);
-    // A session that could not be loaded has no stored cookie, so it gets the configured one.
-    const cookie = { ...session.cookie, [baselineKey]: baseline };
-    this.#baselines.set(session, baseline);
-    return Object.assign(session, { cookie });
+    if (state !== undefined) state.baseline = loaded.baseline;
+    const session = this.#take(loaded);
+    if (hasCallback && state === undefined && !this.#knowsPlugin)
+      revealClass(session, () => (this.#knowsPlugin = true));
+    return session;
   }
 
-  /** Without the wrapper, a null session would make the plugin clear a login's new cookie. */
-  #placeholder(id: string): StoredSession {
-    this.#placeholders.set(id, true);
-    return { cookie: { [baselineKey]: this.engine.emptyBaseline(id, "replaced") } as object };
+  /** The plugin refuses this session for a cookie with the first id, since it has another generation. */
+  async #getByStoreId(storeId: string): Promise<StoredSession | null> {
+    const id = await this.#notes.currentOf(storeId).catch(ignoreOutage);
+    const loaded = id === undefined ? "none" : await this.#sessions.load(id, undefined);
+    if (typeof loaded === "string" || loaded.session === undefined) return null;
+    return Object.assign(this.#take(loaded), { [metadataName]: { generation: id } });
+  }
+
+  /** A session that could not be loaded has no stored cookie, so it gets the configured one. */
+  #take({ baseline, session = { cookie: {} } }: LoadedSession): StoredSession {
+    const storeId = session[storeIdName];
+    if (typeof storeId === "string") storeIds.set(baseline, storeId);
+    const taken = storeId === undefined ? session : without(session, storeIdName);
+    taken.cookie = { ...session.cookie, [baselineKey]: baseline };
+    baselines.set(taken, baseline);
+    return taken;
+  }
+
+  /** Accepts a `sessionStoreId` too. If that cannot be told, the call that follows reports the outage. */
+  async #recordIdOf(id: string | undefined): Promise<string | undefined> {
+    return (await this.#notes.currentOf(id).catch(ignoreOutage)) ?? id;
   }
 
   async #set(id: string, session: object): Promise<void> {
-    this.#watchLogouts(session);
-    const ended = this.#baselines.get(session) ? undefined : this.#ended;
+    this.#knowsPlugin = watchClassOf(session) || this.#knowsPlugin;
+    const ended = baselines.get(session) ? undefined : this.#ended;
     if (ended !== undefined) return this.#renew(ended, id, session);
-    if (isRegenerated(session, id))
-      return this.#regenerate(this.engine.emptyBaseline(id, "absent"), session);
-    await this.#save(
-      this.#baselineOf(id, session) ?? this.engine.emptyBaseline(id, "absent"),
-      session,
-    );
+    const known = ownBaselineOf(id, session);
+    const baseline = known ?? this.engine.emptyBaseline(id, "absent");
+    if (isRegenerated(session, id)) return this.#regenerate(baseline, session);
+    await this.#save(baseline, session);
   }
 
   async #compareAndSet(id: string, generation: unknown, session: object): Promise<void> {
-    this.#watchLogouts(session);
-    const isUnchanged = generation === id && generationOf(session, id) === id && isMovable(session);
-    const known = isUnchanged ? this.#baselineOf(id, session) : undefined;
-    if (known !== undefined) {
-      await this.#save(known, session);
-      if (known.state === "ended") throw sessionGone();
-      return;
-    }
-    const loaded = this.#placeholders.peek(id)
-      ? { session: undefined, baseline: this.engine.emptyBaseline(id, "replaced") }
-      : await this.#sessions.load(id, undefined);
+    this.#knowsPlugin = watchClassOf(session) || this.#knowsPlugin;
+    const regenerates = isRegenerated(session, id);
+    const old = regenerates ? Object(requestOf(session).session) : session;
+    const known = generation === id && isMovable(session) ? ownBaselineOf(id, old) : undefined;
+    const isKnown = known !== undefined && !(regenerates && known.state === "lost");
+    const baseline = isKnown ? known : await this.#loadGeneration(id, generation);
+    if (regenerates) return this.#regenerate(baseline, session);
+    await this.#save(baseline, session, !isKnown);
+    if (baseline.state === "ended") throw sessionGone();
+  }
+
+  /** Loads a session of which the store has no baseline, or whose generations share one record. */
+  async #loadGeneration(id: string, generation: unknown): Promise<Baseline> {
+    const loaded = await this.#sessions.load(id, undefined);
     if (typeof loaded === "string") throw sessionGone();
-    if (loaded.session && generationOf(loaded.session, id) !== generation) throw sessionGone();
-    if (isRegenerated(session, id)) return this.#regenerate(loaded.baseline, session);
-    await this.#sessions.save(loaded.baseline, session, { isWhole: true });
-    if (loaded.baseline.state === "ended") throw sessionGone();
+    const stored = this.#take(loaded);
+    if (loaded.session && generationOf(stored, id) !== generation) throw sessionGone();
+    return loaded.baseline;
   }
 
   /** Since 11.2 the plugin regenerates by saving another generation. */
   async #regenerate(old: Baseline, session: object): Promise<void> {
-    const newId = String(generationOf(session, old.id));
-    await this.engine.retire(old);
+    const [newId, storeId] = [String(generationOf(session, old.id)), storeIds.get(old) ?? old.id];
+    const request = requestOf(session);
+    const response = this.#states.get(request)?.response;
+    const isHeld =
+      response?.headersSent === false && !request.raw?.upgrade && canHoldSocket(response);
+    const successor = this.engine.successorOf(old, newId, {
+      needs: old.wasStored ? "session" : "nothing",
+      alias: this.#notes.aliasOf(storeId, this.#sessions.idleMsOf(old, session)),
+      isHeld,
+    });
+    storeIds.set(successor, storeId);
     moveTo(session, newId);
-    await this.#save(this.engine.successorOf(old, newId), session);
+    await this.#save(successor, session).catch(ignoreConflict);
+    if (successor.state !== "stored") throw sessionGone();
+    if (!isHeld) return;
+    // A response that the app writes by itself passes no hook of Fastify.
+    const { writeHead } = response;
+    replace(response, "writeHead", (...given) => {
+      holdFor(response, this.engine.confirm(successor));
+      return writeHead.apply(response, given);
+    });
   }
 
-  /**
-   * Before 11.2, the plugin regenerates by calling `set` from `destroy`'s callback, error or not.
-   */
-  async #renew(ended: Ending, newId: string, session: object): Promise<void> {
-    ended.isLogout = false;
-    if (ended.error) {
-      this.engine.outages.share(ended.id, newId);
-      return this.#save(this.engine.emptyBaseline(newId, "absent"), session);
+  /** Before 11.2, the plugin regenerates by calling `set` from `destroy`'s callback, error or not. */
+  #renew({ id, error }: Ended, newId: string, session: object): Promise<void> {
+    const { engine } = this;
+    if (error) {
+      engine.outages.share(id, newId);
+      return this.#save(engine.emptyBaseline(newId, "absent"), session);
     }
-    const old = this.engine.emptyBaseline(ended.id, ended.wasLive ? "stored" : "absent");
-    const loaded = this.#baselineOf(ended.id, replacedBy(session));
-    const next = this.engine.successorOf(old, newId, loaded);
-    this.#baselines.set(session, next);
-    if (ended.wasLive) await this.engine.retired(ended.id);
-    await this.#save(next, session);
+    const old =
+      ownBaselineOf(id, Object(requestOf(session).session)) ?? engine.emptyBaseline(id, "absent");
+    return this.#save(engine.successorOf(old, newId, { isEnded: true }), session);
   }
 
-  #save(baseline: Baseline, session: object): Promise<void> {
-    this.#baselines.set(session, baseline);
-    // The generation equals the record's id, which must not be exposed as a value.
-    const omitted = generationOf(session, "") === baseline.id ? metadataName : undefined;
-    const repeatsCookie = this.#guarded.get(baseline);
-    return this.#sessions.save(baseline, session, { repeatsCookie, omitted });
+  async #save(baseline: Baseline, session: object, isWhole = false): Promise<void> {
+    const [storeId, { expiresAt }] = [storeIds.get(baseline), baseline.snapshot];
+    // A session that was loaded for this save alone is loaded again for the next.
+    if (!isWhole) baselines.set(session, baseline);
+    await this.#sessions.save(baseline, session, {
+      isWhole,
+      isAsked: isAppSave(),
+      // The plugin's own store tells at each save whether the session is gone.
+      repeatsCookie: !baseline.isNew,
+      // The generation equals the record's id, which must not be exposed as a value.
+      omitted: generationOf(session, "") === baseline.id ? metadataName : undefined,
+      storeId,
+    });
+    if (storeId !== undefined && expiresAt !== undefined)
+      await this.#notes.renew(baseline, expiresAt);
   }
 
-  #watchLogouts(session: object | null | undefined): void {
-    if (this.#ownLogouts === "watched" || !session) return;
-    if (watchLogouts(session, "sessionStoreId" in session ? "sessionStoreId" : "sessionId"))
-      this.#ownLogouts = "watched";
-  }
-
-  #baselineOf(id: string, session: object): Baseline | undefined {
-    const found = this.#baselines.get(session) ?? carriedBy(session);
-    return found?.id === id ? found : undefined;
-  }
-
-  #reportDestroy(ended: Ending, callback: Callback): void {
+  #reportDestroy(ended: Ended, callback: Callback): void {
     this.#ended = ended;
     try {
       callback(ended.error);
     } finally {
       this.#ended = undefined;
-      if (ended.isLogout && !ended.error) this.engine.endRelatives(ended.id).catch(() => {});
     }
   }
 
-  #enter(request: Request, next: Done): void {
+  #enter(request: Request, reply: Reply, next: Done): void {
     const visit = this.engine.consistency?.visit(request.headers.cookie);
-    const state: RequestState = { visit };
+    const state: RequestState = { visit, response: reply.raw };
     this.#states.set(request, state);
     this.#state = state;
     try {
@@ -332,15 +359,14 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   }
 
   #entered(request: Request, next: Done): void {
-    this.#watchLogouts(request.session);
+    if (request.session) watchClassOf(request.session);
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
       const baseline = this.engine.baselineInsteadOf(missed, id);
       if (missed.isReplaced) {
         state.baseline = baseline;
-        this.#baselines.set(request.session, baseline);
-        this.#placeholders.set(id, true);
+        baselines.set(request.session, baseline);
       }
     }
     next();
@@ -387,18 +413,14 @@ function isRegenerated(session: object, id: string): boolean {
   return generationOf(session, id) !== id && isMovable(session);
 }
 
-/** Omits the generation, which is no value of the app. */
-function valuesIn(session: object | null | undefined): object {
-  const { [metadataName]: _implied, ...values } = session as StoredSession;
-  // The `owner` option may call `session.get`.
-  return Object.setPrototypeOf(values, Object.getPrototypeOf(session));
+/** Returns the baseline of a session object, if that was loaded or saved under this id or first id. */
+function ownBaselineOf(id: string, session: object): Baseline | undefined {
+  const found = baselineOf(session);
+  return found && (found.id === id || storeIds.get(found) === id) ? found : undefined;
 }
 
-function carriedBy(session: object): Baseline | undefined {
-  for (const key of Object.getOwnPropertySymbols(session)) {
-    const kept: unknown = Reflect.get(session, key);
-    if (typeof kept !== "object" || kept === null || !(baselineKey in kept)) continue;
-    return kept[baselineKey] as Baseline;
-  }
-  return undefined;
+/** A copy keeps the object fast, whereas `delete` would make it a dictionary to V8. */
+function without(session: StoredSession, name: string): StoredSession {
+  const { [name]: _omitted, ...others } = session;
+  return others;
 }

@@ -1,15 +1,17 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { hiddenField } from "../base/hidden-field.ts";
 import { formerOwnerName, guestValuesName } from "../base/stored-names.ts";
 import type { Session } from "../client/connect.ts";
-import { attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
+import { type Attribute, attributesOf, reserving, withAttributes } from "./engine/attributes.ts";
 import type { Baseline } from "./engine/baseline.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { asDuration } from "./engine/durations.ts";
-import type { MissedId } from "./engine/rotations.ts";
+import type { MissedId } from "./engine/session-engine.ts";
+import { type Ending, revocation } from "./engine/session-source.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { keepAlive } from "./http/keep-alive.ts";
 import { dropCookie } from "./http/outdated-cookie.ts";
-import { sendAfter } from "./http/socket-hold.ts";
+import { canHoldSocket, holdFor } from "./http/socket-hold.ts";
 import { Inheritance, lastOwnerOf } from "./login/inheritance.ts";
 import { ClosableStore } from "./login/store-base.ts";
 
@@ -38,13 +40,14 @@ interface RequestState {
   /** The baselines of the request's sessions, by key. */
   readonly baselines: Map<string, Baseline>;
   missed?: MissedId;
-  /** The session that `regenerate` has ended, until the next one is saved. */
-  retired?: Baseline | undefined;
+  /** The session that `regenerate` gives up, until the next one is saved. If `isHeld`, that save ends it. */
+  retired?: { readonly baseline: Baseline; readonly isHeld: boolean } | undefined;
   inheritance?: Inheritance;
-  /** Whether `#guardCookie` watches the response. */
+  /** Whether `#guardHeaders` watches the response. */
   isGuarded?: boolean;
 }
 
+const replacement: Ending = { reason: "replacement" };
 const graceMsMax = 1_000;
 /** koa-session's expiry field. It is not stored, since the sidecar moves the expiry on each use. */
 const endName = "_expire";
@@ -78,6 +81,8 @@ const sharedAccessors: PropertyDescriptor = {
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #states = hiddenField<RequestState>();
+  /** The context of the running request. Only that proves whose call a `destroy` is. */
+  readonly #running = new AsyncLocalStorage<CallOptions["ctx"]>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options);
@@ -90,9 +95,10 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
     const state = this.#stateOf(ctx);
-    const loaded = await this.engine.loadNamed(key, state.visit);
+    if (ctx !== undefined) this.#running.enterWith(ctx);
+    const loaded = await this.engine.load(key, state.visit);
     this.#setCompanionCookie(ctx, key);
-    if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
+    if (loaded !== "none" && loaded !== "lost") this.#guardHeaders(ctx, state);
     if (loaded === "lost") {
       state.baselines.set(key, this.engine.emptyBaseline(key, "lost"));
       return {} as S;
@@ -104,10 +110,13 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     }
     const { session, attributes } = withAttributes(loaded.attributes, sessionLike);
     for (const name of attributes.keys()) if (!isLoadedByKoa(name)) attributes.delete(name);
-    const baseline = this.engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
+    const idleMs = this.#idleMsOf(session);
+    const baseline = this.engine.baselineOf(key, loaded, attributes, idleMs);
     state.baselines.set(key, baseline);
     const { rolling, renew } = ctx?.sessionOptions ?? {};
-    if (rolling || renew) keepAlive(this.engine, baseline, ctx.res);
+    // Such a session has no expiry by which koa-session would renew it.
+    if (session._session && ctx && !rolling) await this.engine.touch(baseline, idleMs);
+    keepAlive(this.engine, baseline, ctx?.res, undefined, Boolean(rolling || renew));
     this.#watch(ctx, state, baseline, loaded, session);
     return withEnd(session, loaded.expiresAt) as S;
   }
@@ -120,16 +129,14 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     key: string,
     session: object,
     maxAge?: unknown,
-    { ctx }: CallOptions = {},
+    { ctx, changed }: CallOptions & { readonly changed?: boolean } = {},
   ): Promise<void> {
     const state = this.#stateOf(ctx);
     const { retired, inheritance } = state;
     if (retired !== undefined) {
       state.retired = undefined;
-      const successor = this.engine.successorOf(retired, key);
-      this.engine.rotations.join(retired, successor);
-      state.baselines.set(key, successor);
-      this.#concludeAtEnd(ctx, successor);
+      const { baseline: old, isHeld } = retired;
+      state.baselines.set(key, this.engine.successorOf(old, key, { isEnded: !isHeld, isHeld }));
       // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
@@ -149,22 +156,28 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
       idleMs,
       owner,
       isWhole,
+      isAsked: changed === false && isAppSave(ctx),
+      mayRestart: true,
       repeatsCookie: state.isGuarded && !baseline.isNew,
       ...(!owner && { inheritance }),
     });
     this.#setCompanionCookie(ctx, key);
   }
 
-  /** Ends the session on all nodes. A request's own logout also ends the related sessions. */
+  /** Ends the session on all nodes. A request's own logout also ends a login that has just replaced its id. */
   async destroy(key: string, { ctx }: CallOptions = {}): Promise<void> {
+    if (ctx === undefined) return this.#revoke(key);
     const state = this.#stateOf(ctx);
     const baseline = this.#baselineOf(state, key);
     // `regenerate` keeps the session object, whereas a logout has set it to null.
-    if (ctx?.session) {
-      await this.engine.retire(baseline, ctx.res);
-      state.retired = baseline;
-    } else if (ctx) await this.engine.logOut(key);
-    else await this.engine.destroy(key);
+    if (ctx.session) {
+      const { res } = ctx;
+      const isHeld = res?.headersSent === false && !ctx.req?.upgrade && canHoldSocket(res);
+      // After the headers the browser cannot get the new id, so the old one has no successor.
+      if (isHeld) this.#guardHeaders(ctx, state);
+      else await this.engine.destroy(key, res?.headersSent ? revocation : replacement);
+      state.retired = { baseline, isHeld };
+    } else await this.engine.destroy(key, { reason: "logout" });
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, this.engine.emptyBaseline(key, "absent"));
     this.#setCompanionCookie(ctx, key);
@@ -212,34 +225,34 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     Object.defineProperty(ctx, "session", sharedAccessors);
   }
 
-  /** Keeps koa-session from sending an ended key, which could overwrite the cookie of a login. */
-  #guardCookie(ctx: CallOptions["ctx"], state: RequestState): void {
+  /** Handles the app's own call of `destroy`. */
+  async #revoke(key: string): Promise<void> {
+    const ctx = this.#running.getStore();
+    const own = ctx?.headerSent === false ? this.#states.get(ctx)?.baselines.get(key) : undefined;
+    if (!own?.wasStored || !ctx.session) return void (await this.engine.destroy(key));
+    await this.engine.revokeOwn(own, () => {
+      const attributes = attributesOf(ctx.session.toJSON(), sessionLike);
+      const isOwn = ([name]: [string, Attribute]) => ownNames.includes(name);
+      return new Map([...attributes, ...own.snapshot.attributes.entries().filter(isOwn)]);
+    });
+  }
+
+  /**
+   * Keeps koa-session from sending an ended key, which could overwrite the cookie of a login. It also holds
+   * the response until all nodes have the end of a regenerated key.
+   */
+  #guardHeaders(ctx: CallOptions["ctx"], state: RequestState): void {
     if (state.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
     state.isGuarded = true;
     const [{ res }, { writeHead }] = [ctx, ctx.res];
     res.writeHead = (...given: unknown[]) => {
-      for (const { id, isOutdated } of state.baselines.values())
-        if (isOutdated) dropCookie(res, id);
+      for (const baseline of state.baselines.values()) {
+        if (baseline.isOutdated) dropCookie(res, baseline.id);
+        holdFor(res, this.engine.confirm(baseline));
+      }
+      // No save has followed the regeneration, as when `beforeSave` has thrown.
+      if (state.retired?.isHeld) holdFor(res, this.engine.destroy(state.retired.baseline.id));
       return writeHead.apply(res, given);
-    };
-  }
-
-  /** Only the end of the response shows whether the app has regenerated the session to log out. */
-  #concludeAtEnd(ctx: CallOptions["ctx"], baseline: Baseline): void {
-    const { res } = ctx;
-    const end: unknown = res?.end;
-    if (typeof end !== "function") return;
-    res.end = (...given: unknown[]) => {
-      const ending = ctx.session && this.engine.conclude(baseline, ctx.session.toJSON());
-      if (!ending) return end.apply(res, given);
-      sendAfter(res, ending, () => {
-        try {
-          end.apply(res, given);
-        } catch (error) {
-          ctx.onerror(error);
-        }
-      });
-      return res;
     };
   }
 
@@ -282,6 +295,11 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
       expires: undefined,
     });
   }
+}
+
+/** Whether koa-session has no reason of its own to save a session without changes. */
+function isAppSave({ session, sessionOptions }: CallOptions["ctx"] = {}): boolean {
+  return !!session && !session._requireSave && !sessionOptions?.rolling && !sessionOptions?.renew;
 }
 
 function isLoadedByKoa(name: string): boolean {

@@ -10,18 +10,14 @@ export const limits = {
   streamHoldMs: 1_000,
   /** How many writes of a stream per second check the session for changes. Each check serializes it. */
   streamChecksPerSecondMax: 16,
-  /** The default of `loginGraceMs`. After a lost response, the next login has to wait this long. */
-  loginGraceMsDefault: 4_000,
-  /** For this long, a logout with a replaced id also destroys its successors. */
-  replacedIdMs: 30_000,
-  /** The longest backoff while a double click's second login waits for the first one's user. */
-  secondClickWaitMsMax: 128,
+  /** The highest value of `loginGraceMs`. */
+  loginGraceMsMax: 30_000,
   /** The longest backoff while a read waits for a login to overwrite a save that has crossed it. */
   mixedWaitMsMax: 512,
   /** How often a change of the user is saved again while saves of the previous user cross it. */
   userChangeRepeatsMax: 3,
-  /** The most ids that one request follows from a replaced id. */
-  relatedIdsMax: 32,
+  /** How often a login with `merge` takes in what parallel requests have saved, before it overwrites that. */
+  loginMergesMax: 3,
   /**
    * A request skips a renewal that gains at most 1/20 of the idle timeout, and no more than a sidecar
    * adds to that timeout.
@@ -34,6 +30,10 @@ export const limits = {
   keepAliveStepMs: 1_000,
   /** A session with a deadline in place of an idle timeout is suspended this long before the deadline. */
   suspendBeforeDeadlineMs: 500,
+  /** React Router shows a store no response, so a request may resume its session for this long after its end. */
+  keptPastEndMs: 600_000,
+  /** The note of a Fastify session's first id is renewed once in this time, and outlasts the session by twice as much. */
+  aliasRenewalMs: 3_600_000,
   /** How many sessions a store remembers its last load, outage or predecessor for. */
   sessionsRemembered: 20_000,
   /** How long a request may last that was running during `logout --all`. nginx gives up after this time. */

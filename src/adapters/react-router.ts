@@ -65,7 +65,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<
 
   constructor(options: SessioncastStorageOptions<NoInfer<Data>>) {
     super(engineOf("new SessioncastStorage()", options));
-    this.#sessions = new RequestSessions(this.engine, options);
+    this.#sessions = new RequestSessions(this.engine, options, limits.keptPastEndMs);
     this.#cookie = options.cookie;
     if (typeof options.cookie?.serialize !== "function") {
       throw wrongOption("cookie", options.cookie, "a cookie from React Router's createCookie()");
@@ -99,19 +99,19 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<
   ): Promise<string> => {
     const opened = await this.#openedOf(session);
     // Only a copied session object still has an id after its session has ended.
-    if (session.id !== "" && opened.id === undefined) return "";
+    if (!views.get(session) && session.id !== "" && !opened.id && !opened.awaitsNewId) return "";
     const { maxAge, expires = this.#cookie.expires } = options ?? {};
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
     if (Number.isNaN(endMs)) throw wrongOption("the expiry of the cookie", endMs, "a valid time");
     if (endMs !== undefined && endMs <= Date.now()) return this.destroySession(session, options);
     opened.live({ endMs });
-    await opened.save();
+    const isWritten = await opened.save();
     follow(session as Session, opened);
     const { id } = opened;
     if (id === undefined) return "";
-    // A read of a new session would make a crawler count as a returning user.
-    const hasEnded = !opened.isNew && (await this.engine.isGone(id));
-    return hasEnded ? "" : this.#cookie.serialize(id, options);
+    // The reply to a write tells the same.
+    if (!isWritten) await opened.checkEnded();
+    return opened.hasEnded ? "" : this.#cookie.serialize(id, options);
   };
 
   /** Ends the session, and returns a `Set-Cookie` value that removes the cookie. */
@@ -145,7 +145,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends StoreBase<
 
   /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
   async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {
-    if (session.id !== "" && !isSessionId(session.id)) {
+    if (!views.get(session) && session.id !== "" && !isSessionId(session.id)) {
       throw invalid("this storage generates its own ids: take sessions from its getSession()");
     }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
@@ -182,6 +182,8 @@ function sessionOf(opened: RequestSession): Session {
   const flashName = (name: string): string => `__flash_${name}__`;
   const session: Session = {
     get id() {
+      // The app may pass the id to `destroyAll`, so the new id starts now. The commit reports a failure.
+      if (opened.awaitsNewId && !opened.hasFailedLogin) opened.save(true).catch(() => {});
       return opened.id ?? "";
     },
     get data() {

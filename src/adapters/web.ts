@@ -43,7 +43,7 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   readonly id: string | undefined;
   /** The session's values. Call `save()` after changing them, unless Hono's middleware does so. */
   readonly data: Partial<Data>;
-  /** Stores `data` if this request has changed it. An empty new session is not stored. */
+  /** Stores `data` if this request has changed it. It stores no empty new session, and nothing after a failed login. */
   save(): Promise<void>;
   /**
    * Gives the session a new id to prevent session fixation, adds these values and saves. A guest's
@@ -138,6 +138,7 @@ class OpenWebSession implements WebSession {
 
   async save(): Promise<void> {
     const session = this.#session;
+    if (session.hasFailedLogin) return;
     if (this.id !== undefined || session.isUnsaved) {
       if ((await session.save()) && !session.isUnsaved) this.#cookie.refresh(this.#exchange);
     } else if (Object.keys(this.data).length > 0) {
@@ -167,8 +168,6 @@ class OpenWebSession implements WebSession {
     this.#checkWritable();
     await session.regenerate(isFurtherStep);
     session.live(this.#cookie.lifetimeFor(choice));
-    // The old id is gone, even if the save fails.
-    this.#sendId();
     session.add(values);
     await session.save();
     this.#sendId();
@@ -197,7 +196,7 @@ class OpenWebSession implements WebSession {
 
   #sendId(): void {
     const { id } = this;
-    if (id === undefined || id === this.#idInCookie) return;
+    if (id === undefined || id === this.#idInCookie || this.#session.hasEnded) return;
     this.#cookie.write(this.#exchange, id, this.#session.lifetime);
     this.#idInCookie = id;
   }

@@ -24,6 +24,11 @@ export const reusableMarkName = "sessioncast.reusable";
  * Without the mark, the stamps under a new id would look like a single visit.
  */
 export const returnedMarkName = "sessioncast.inheritedStanding";
+/**
+ * In a tombstone, the id that has replaced this one follows this prefix. That id is a credential, so nothing may
+ * show the mark. Without an id, the successor is not stored yet, or its id is too long for the name of a mark.
+ */
+export const successorPrefix = "sessioncast.to:";
 /** The token of a lock of the Node client. */
 export const holderName = "holder";
 
@@ -98,7 +103,7 @@ export const guessedMarkText = "guess";
 /**
  * The attribute that names the last user of a session whose user the app has removed, followed by a
  * nonce for that logout. Some stored sessions lack the nonce. The user's name is empty if the user
- * logged in while the store had no `owner`.
+ * logged in while the store had no `owner`. If a login replaces such a session, its tombstone has this name as a mark.
  */
 export const formerOwnerName = "sessioncast.formerOwner";
 /**
@@ -113,15 +118,21 @@ export const guestName = "sessioncast.guest";
  * never takes its values for a guest's. Its value is not read.
  */
 export const loginName = "sessioncast.loginKey";
+/** The attribute with the `sessionStoreId` of a Fastify session that has been regenerated; see adapters/fastify/store-ids.ts. */
+export const storeIdName = "sessioncast.storeId";
 /** The key under which @fastify/session keeps the generation of a session. */
 export const fastifyMetadataName = "__fastifySessionMetadata";
 
 // The ids of notes
 
 /**
- * The stores keep notes of logins under this prefix. A note is stored, replicated and read by its
- * id like a session, but is not listed, counted or reported as one.
+ * A record under this prefix is a note, whatever the word "replaced" suggests. A note is stored,
+ * replicated and read by its id like a session, but is not listed, counted or reported as one.
  */
 export const notePrefix = "sessioncast.replaced:";
 /** The note whose attribute `cutoff` has the stamp time of the last `logout --all`, for the stores. */
 export const cutoffNoteId = `${notePrefix}cutoff`;
+export const cutoffName = "cutoff";
+/** The hash of a Fastify session's first id follows this prefix. The note's one attribute has the current id. */
+export const aliasNotePrefix = `${notePrefix}alias:`;
+export const currentIdName = "id";

@@ -6,7 +6,9 @@ import {
   decodeBooleanReply,
   decodeCountReply,
   decodeDestroyAllReply,
+  decodeEndReply,
   decodeListReply,
+  decodeMissReply,
   decodeNilReply,
   decodeReportReply,
   decodeWriteReply,
@@ -73,7 +75,15 @@ import {
 } from "./request-arguments.ts";
 import { decodeSession, type Session } from "./session.ts";
 import { parseStamp, stampText } from "./stamp-text.ts";
-import { ofLogins, onlyUnprefixed, sharesConnection, withKinds } from "./store-switches.ts";
+import {
+  asEnd,
+  asLoad,
+  hasStoreVerbs,
+  ofLogins,
+  onlyUnprefixed,
+  sharesConnection,
+  withKinds,
+} from "./store-switches.ts";
 import { Tokens } from "./tokens.ts";
 import { traced } from "./tracing.ts";
 import { unpackReport, withLargest } from "./values.ts";
@@ -109,6 +119,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     this.#channel = open(options, this.#timeoutMs, this.#tell);
     this.#connection = this.#channel.connection;
     this.#near = this.#channel.near;
+    Object.defineProperty(this, hasStoreVerbs, { get: () => this.#connection.hasStoreVerbs });
   }
 
   /** The near cache's statistics, or undefined if the client has no near cache. */
@@ -127,7 +138,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     const store = storeRequest(Verb.create, id, attributes, options, this.#timeoutMs);
-    return this.#write("create", [id], encodeStore, store, store.attributes);
+    const changed = store.replaces ? [id, store.replaces.oldId] : [id];
+    return this.#write("create", changed, encodeStore, store, store.attributes);
   }
 
   /**
@@ -191,7 +203,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    */
   async destroy(id: string, options: AckOptions = {}): Promise<WriteResult> {
     requireId(id);
-    const destroy = { id, ack: ackRequest("destroy()", options, this.#timeoutMs) };
+    const ack = ackRequest("destroy()", options, this.#timeoutMs);
+    const destroy = { id, ack, reason: Object(options)[asEnd] };
     return this.#write("destroy", [id], encodeDestroy, destroy);
   }
 
@@ -399,7 +412,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     };
     const decode = (reader: MsgpackReader): WriteResult => {
       drop();
-      return decodeResult(reader);
+      return request.reason ? decodeEndResult(reader) : decodeResult(reader);
     };
     drop();
     try {
@@ -441,13 +454,15 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   #fetch(id: string, options: GetOptions): Promise<Session | undefined> {
     checkNames("get()", options, getNames);
     const { atLeast: stamp, mutable = false } = options;
-    const request = { id, atLeast: stamp === undefined ? undefined : parseStamp("atLeast", stamp) };
+    const atLeast = stamp === undefined ? undefined : parseStamp("atLeast", stamp);
+    const request = { id, atLeast, load: Object(options)[asLoad] };
     const near = this.#near;
     return traced("get", () =>
       this.#connection.requestRead(
         (writer, requestId) => encodeGet(writer, requestId, request),
         (reader) =>
-          near ? near.keep(id, reader, mutable) : decodeSession(id, reader, Object(options)),
+          (request.load && decodeMissReply(reader)) ??
+          (near ? near.keep(id, reader, mutable) : decodeSession(id, reader, Object(options))),
       ),
     );
   }
@@ -467,6 +482,11 @@ export function createClient(options: ClientOptions = {}): Client {
 function decodeResult(reader: MsgpackReader): WriteResult {
   const { applied, stamp, confirmations } = decodeWriteReply(reader);
   return { applied, stamp: stamp.time === 0 ? undefined : stampText(stamp), confirmations };
+}
+
+function decodeEndResult(reader: MsgpackReader): WriteResult {
+  const { stamp, ...rest } = decodeEndReply(reader);
+  return { ...rest, stamp: stamp.time === 0 ? undefined : stampText(stamp) };
 }
 
 export function decodeReport(reader: MsgpackReader): Record<string, unknown> {

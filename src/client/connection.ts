@@ -5,7 +5,7 @@ import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { operatorFeature, updateFeature, Verb } from "../local/protocol/messages.ts";
+import { operatorFeature, storesFeature, updateFeature, Verb } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
@@ -117,6 +117,7 @@ export class Connection {
   /** Set while requests fail at once; see `failsFast`. */
   #stallError: (() => SessioncastError) | undefined;
   #closed = false;
+  #hasStoreVerbs = false;
   #flushDue = false;
   /** Requests that were encoded since the last write. */
   #unflushed = 0;
@@ -154,6 +155,10 @@ export class Connection {
 
   get isReady(): boolean {
     return this.#link?.stage === "ready";
+  }
+
+  get hasStoreVerbs(): boolean | "unknown" {
+    return this.isReady && !this.#link?.isEnding ? this.#hasStoreVerbs : "unknown";
   }
 
   /** Whether no caller waits for an answer or for the connection. */
@@ -515,6 +520,7 @@ export class Connection {
       link.holdsUntilMs = performance.now() + limits.heldReadMsMax;
       if (this.#pingTimer === undefined) this.#pingSoon();
     }
+    this.#hasStoreVerbs = features.includes(storesFeature);
     link.stage = "ready";
     this.#restartUntilMs = 0;
     this.#stallError = undefined;

@@ -1,5 +1,5 @@
 import { limits as frameLimits } from "../local/protocol/limits.ts";
-import { Verb } from "../local/protocol/messages.ts";
+import { type EndReason, Verb } from "../local/protocol/messages.ts";
 import type {
   encodeDestroyAll,
   encodeList,
@@ -25,7 +25,7 @@ import type {
   WatchOptions,
 } from "./options.ts";
 import { parseStamp } from "./stamp-text.ts";
-import { asUpdate } from "./store-switches.ts";
+import { asReplacement, asUpdate } from "./store-switches.ts";
 import { packAttributes, requireName } from "./values.ts";
 
 /** Validates the arguments of the client's methods, and converts them to requests. */
@@ -40,6 +40,8 @@ const listNames = ["prefix", "owner", "limit", "cursor"];
 export interface Write extends WriteExtras {
   /** Whether an atomic write has the errors of a plain one; see `requestLikePlain`. */
   readonly failsLikePlain?: boolean | undefined;
+  /** Set for the verb `end`, which has a reply of its own. */
+  readonly reason?: EndReason | undefined;
 }
 
 export function storeRequest(
@@ -52,7 +54,9 @@ export function storeRequest(
   requireId(id);
   if (verb === Verb.create) checkNames("create()", options, createNames);
   else checkNames("set()", options, storeNames);
-  const atomic = verb === Verb.create ? atomicOf(options, options.ack === undefined) : undefined;
+  const replaces = Object(options)[asReplacement];
+  const mayBeAtomic = verb === Verb.create && replaces === undefined;
+  const atomic = mayBeAtomic ? atomicOf(options, options.ack === undefined) : undefined;
   requireOwner(options.owner);
   return {
     verb,
@@ -61,6 +65,7 @@ export function storeRequest(
     lifetime: lifetimeOf(options),
     owner: options.owner,
     update: Object(options)[asUpdate],
+    replaces,
     atomic,
     failsLikePlain: atomic && options.atomic === undefined,
     ack: atomic ? undefined : ackOf(options, clientTimeoutMs),

@@ -18,6 +18,21 @@ export const ofLogins = Symbol.for("sessioncast.ofLogins");
 /** This option of `set` is an `Update` of the local protocol. */
 export const asUpdate = Symbol.for("sessioncast.asUpdate");
 
+/**
+ * This property of a client says whether its sidecar has the verbs behind the next three options. It is
+ * "unknown" while the client is not connected, and undefined in a client of 0.12.0.
+ */
+export const hasStoreVerbs = Symbol.for("sessioncast.hasStoreVerbs");
+
+/** This option of `get` is a `Load` of the local protocol. The result is then a `Miss` in place of undefined. */
+export const asLoad = Symbol.for("sessioncast.asLoad");
+
+/** This option of `create` is a `Replaces` of the local protocol. */
+export const asReplacement = Symbol.for("sessioncast.asReplacement");
+
+/** This option of `destroy` is an `EndReason` of the local protocol. The result then also has `mayBeImported`. */
+export const asEnd = Symbol.for("sessioncast.asEnd");
+
 /** With this argument, `count` covers the stores without a prefix. */
 export const onlyUnprefixed = Symbol.for("sessioncast.onlyUnprefixed");
 

@@ -17,6 +17,7 @@ import {
 } from "../session/stamp.ts";
 import type { BackingSeam } from "./backing/seam.ts";
 import type { Arrived, HeldBefore } from "./commands/pending-destroys.ts";
+import type { Replacements } from "./commands/replacements.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import { sharesTime } from "./peer-view.ts";
@@ -50,6 +51,7 @@ interface Parts {
   readonly counters: Counters;
   readonly backing: BackingSeam;
   readonly olderCopies: Pick<OlderCopies, "markArrival">;
+  readonly replacements: Pick<Replacements, "crossingOf" | "resolve">;
   isJoining(): boolean;
   /** A peer has written to this session, whether or not this node kept the write. */
   written(id: string): void;
@@ -341,6 +343,7 @@ export class Intake {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const held = found ?? this.#store.find(delta.id);
     const wasExpired = held?.place === "expired";
+    const crossing = held && this.#parts.replacements.crossingOf(held, delta);
     const marked = this.#parts.olderCopies.markArrival(held, delta, now.wallMs);
     const applied = this.#store.apply(marked, now.wallMs, held);
     if (applied === undefined) {
@@ -351,7 +354,10 @@ export class Intake {
     }
     if (isOfStream) this.#parts.backing.streamed(peer, applied.record, delta, now);
     else this.#parts.backing.pulled(peer, applied.record, delta, applied.changed);
-    if (!applied.changed) return "known";
+    if (!applied.changed) {
+      if (crossing) this.#parts.replacements.resolve(crossing, now);
+      return "known";
+    }
     this.#counters.stream.deltasApplied += 1;
     this.#parts.written(delta.id);
     // The record may be too large for this node.
@@ -363,6 +369,7 @@ export class Intake {
       now,
       wasExpired ? "expired" : undefined,
     );
+    if (crossing) this.#parts.replacements.resolve(crossing, now);
     return isHere ? "changed" : "stub";
   }
 }

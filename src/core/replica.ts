@@ -54,6 +54,7 @@ export class Replica {
   readonly writer: Parts["writer"];
   /** Executes client commands. Callers must pass `reads.check` first. */
   readonly sessions: Parts["sessions"];
+  readonly replacements: Parts["replacements"];
   readonly keyCommands: Parts["keyCommands"];
   readonly restoration: Parts["restoration"];
   readonly join: Parts["join"];
@@ -107,6 +108,7 @@ export class Replica {
     this.renewals = parts.renewals;
     this.writer = parts.writer;
     this.sessions = parts.sessions;
+    this.replacements = parts.replacements;
     this.keyCommands = parts.keyCommands;
     this.restoration = parts.restoration;
     this.join = parts.join;

@@ -19,6 +19,7 @@ import type { BackingStore } from "./backing/backing-store.ts";
 import { type BackingSeam, noBacking } from "./backing/seam.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
 import { PendingDestroys } from "./commands/pending-destroys.ts";
+import { Replacements } from "./commands/replacements.ts";
 import { Sessions, type SessionsOptions } from "./commands/sessions.ts";
 import { Writer } from "./commands/writer.ts";
 import { DiskBarrier } from "./consistency/disk-barrier.ts";
@@ -260,6 +261,7 @@ function wireCommands({ options, node, later }: Context, earlier: ReturnType<typ
   );
   const shared = { store, writer, time, renewals, replication, mayBeBehind };
   const sessions = new Sessions(options, { ...shared, counters, olderCopies, pendingDestroys });
+  const replacements = new Replacements({ store, writer, sessions });
   const keyCommands = new KeyCommands({ ...shared, sessions }, options.absoluteMsDefault);
   const barrier: WriteBarrier = new WriteBarrier({
     ...common,
@@ -274,7 +276,8 @@ function wireCommands({ options, node, later }: Context, earlier: ReturnType<typ
     barrier,
     onNotice: (peer, text) => later().backing.receive(peer, text, now()),
   });
-  return { ...earlier, olderCopies, partitions, writer, sessions, keyCommands, barrier, messages };
+  const commands = { writer, sessions, replacements, keyCommands };
+  return { ...earlier, ...commands, olderCopies, partitions, barrier, messages };
 }
 
 /**
@@ -471,6 +474,7 @@ function wireTop({ codec, node }: Context, earlier: ReturnType<typeof wireReads>
     clock,
     counters,
     olderCopies,
+    replacements: earlier.replacements,
     isJoining: () => join.phase === "joining",
     written: (id) => {
       fetcher.discardAnswers(id);

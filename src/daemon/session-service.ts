@@ -49,6 +49,8 @@ export function sessionService(
   clock: Clock = new BatchClock(driver),
 ): SessionService {
   const { replica } = driver;
+  const { replacements } = replica;
+  const keys = keyService(driver, clock);
   const written = wakingAfterWrites(driver);
   const host = { replica, now: () => clock.now(), wake: () => driver.wake() };
   return {
@@ -89,7 +91,16 @@ export function sessionService(
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
     destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
-    destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
+    replace: (id, attributes, lifetime, replacement, ending) =>
+      written(replacements.replace(id, attributes, lifetime, replacement, clock.now(), ending)),
+    logOut: (id, ending) => written(replacements.logOut(id, clock.now(), ending)),
+    successorsOf: (id) => replacements.successorsOf(id),
+    replacedAgoMs: (id) => replacements.replacedAgoMs(id, clock.now()),
+    mayHaveImport: () => replica.store.live.hasImport || !keys.holdsAll(),
+    destroyAll: (owner, except) => {
+      if (except !== undefined) replacements.spared(except, clock.now());
+      return written(replica.sessions.destroyAll(owner, except, clock.now()));
+    },
     because: (cause, run) => replica.writer.because(cause, clock.now(), run),
     publish: (channel, text, done) => {
       if (isOfNodes(channel)) return done?.();
@@ -110,7 +121,7 @@ export function sessionService(
     list: (query) => replica.sessions.list(query, clock.now()),
     count: (isNative) => (isNative ? replica.store.live.nativeSize : replica.store.live.size),
     countUnprefixed: () => replica.store.live.unprefixedSize,
-    keys: keyService(driver, clock),
+    keys,
     ...(replica.backing && { backing: backingService(replica.backing, host) }),
   };
 }

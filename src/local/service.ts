@@ -10,6 +10,7 @@ import type {
   NamedValue,
   PackedView,
   PatchTerms,
+  Replacement,
   SessionView,
   Update,
   WriteOutcome,
@@ -114,6 +115,21 @@ export interface SessionService {
    * one is alive; `applied: false`: there is no session with the old id.
    */
   rotate(id: string, newId: string): WriteOutcome;
+  /** Starts a session and ends the one that it replaces, or does neither; see `Replacements`. */
+  replace(
+    id: string,
+    attributes: readonly NamedValue[],
+    lifetime: Lifetime,
+    replacement: Replacement,
+    ending: Ending,
+  ): WriteOutcome;
+  /** Ends a session, or all that have succeeded it. */
+  logOut(id: string, ending: Ending): WriteOutcome;
+  successorsOf(id: string): string[];
+  /** How long ago a login has replaced this id, if one has and its session may still live. */
+  replacedAgoMs(id: string): number | undefined;
+  /** False only if this node can rule out that an import has left its marks. */
+  mayHaveImport(): boolean;
   /** Ends all sessions of an owner but one. */
   destroyAll(owner: Value, except: string | undefined): DestroyedAll;
   /** Runs commands, and remembers their cause for `why`. The outermost call counts. */

@@ -2,8 +2,8 @@
  * A tombstone is a record whose life has ended. It needs no deadline, so its life keeps the kind of
  * end in `absoluteDeadlineMs`. Only this file knows the bits; see PROTOCOL.md, "Ends of sessions".
  */
-import { reusableMarkName } from "../base/stored-names.ts";
-import type { Life, SessionDelta, SessionHead } from "./record.ts";
+import { formerOwnerName, reusableMarkName, successorPrefix } from "../base/stored-names.ts";
+import type { Attribute, Life, SessionDelta, SessionHead } from "./record.ts";
 import type { Stamp } from "./stamp.ts";
 
 /** The term takes two bits. The lead takes the rest, and says by how much the floor is backdated. */
@@ -21,7 +21,14 @@ export interface EndKind {
   readonly isRenamed?: boolean;
   /** Whether it was not known as a session and its app has not deleted it, so that `set` may start it again. */
   readonly isReusable?: boolean;
+  /** The ids that have replaced this one at a login; see core/commands/replacements.ts. */
+  readonly successors?: readonly string[];
+  /** Whether a save had removed the user before that login. */
+  readonly hadFormerOwner?: boolean;
 }
+
+/** Stands for a successor that a mark cannot name; see `successorPrefix`. */
+export const unnamedSuccessor = "";
 
 export function tombstone(
   id: string,
@@ -32,7 +39,17 @@ export function tombstone(
   const flags = (kind.isMinor ? Bit.minor : 0) | (kind.isRenamed ? Bit.renamed : 0);
   const life = { stamp, alive: false, absoluteDeadlineMs: flags + term * Bit.term };
   const attributes = kind.isReusable ? [{ name: reusableMarkName, stamp, value: undefined }] : [];
+  if (kind.hadFormerOwner) attributes.push({ name: formerOwnerName, stamp, value: undefined });
+  for (const successor of kind.successors ?? [])
+    attributes.push({ name: successorPrefix + successor, stamp, value: undefined });
   return { id, life, floor: stamp, attributes, expiry: undefined };
+}
+
+export function successorsIn(attributes: readonly Attribute[]): string[] {
+  return attributes.flatMap((each) => {
+    const isMark = each.name.startsWith(successorPrefix) && each.value === undefined;
+    return isMark ? each.name.slice(successorPrefix.length) : [];
+  });
 }
 
 /**

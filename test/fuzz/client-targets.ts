@@ -16,14 +16,18 @@ import {
   decodeBooleanReply,
   decodeCountReply,
   decodeDestroyAllReply,
+  decodeEndReply,
   decodeListReply,
+  decodeMissReply,
   decodeNilReply,
   decodeReplyHead,
   decodeReportReply,
   decodeWriteReply,
   encodeDestroyAllReply,
+  encodeEndReply,
   encodeGetReply,
   encodeListReply,
+  encodeMissReply,
   encodeRefusal,
   encodeReply,
   encodeReportReply,
@@ -170,6 +174,8 @@ const kinds: readonly ((reader: MsgpackReader) => unknown)[] = [
   (reader) => decodeReportReply(reader).length,
   decodeWatchEvents,
   decodeInvalidations,
+  (reader) => decodeMissReply(reader) ?? decodeSession("s", reader),
+  decodeEndReply,
 ];
 
 const replies: readonly (readonly [kind: number, write: (writer: MsgpackWriter) => void])[] = [
@@ -187,6 +193,10 @@ const replies: readonly (readonly [kind: number, write: (writer: MsgpackWriter) 
   [9, (writer) => encodeWatchEvents(writer, 7, [{ kind: 1, id: "s-1" }])],
   [10, (writer) => encodeInvalidations(writer, 7, ["s-1", "__proto__"])],
   [10, (writer) => encodeInvalidations(writer, 7, undefined)],
+  [11, (writer) => encodeMissReply(writer, 7, { replacedAgoMs: 900, mayBeImported: false })],
+  [11, (writer) => encodeMissReply(writer, 7, { replacedAgoMs: undefined, mayBeImported: true })],
+  [11, (writer) => encodeGetReply(writer, 7, packedView(view))],
+  [12, (writer) => encodeEndReply(writer, 7, wrote, true)],
   [2, (writer) => encodeRefusal(writer, 7, "sessionExists")],
 ];
 

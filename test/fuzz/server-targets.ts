@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
-import { ownerName } from "../../src/base/stored-names.ts";
+import { notePrefix, ownerName } from "../../src/base/stored-names.ts";
 import type { NamedValue } from "../../src/core/commands/commands.ts";
 import { FrameSplitter } from "../../src/local/protocol/framing.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
@@ -21,7 +21,7 @@ import {
   encodeTouch,
   type Single,
 } from "../../src/local/protocol/request-encoder.ts";
-import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
+import type { BadRequest, Replaces, Request } from "../../src/local/protocol/requests.ts";
 import { limits } from "../support/limits.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 
@@ -101,6 +101,22 @@ const lifetime = { idleMs: 60_000, absoluteMs: undefined };
 const ack = { peers: 1, timeoutMs: 100 };
 const ackAll = { peers: "all", timeoutMs: 100 } as const;
 const stamp = { time: 911_812_147_200_000, tag: 305_441_741 };
+const login = { verb: Verb.create, attributes, lifetime };
+const replaces: Replaces = {
+  oldId: "s-1",
+  loadedTime: stamp.time,
+  needs: "nothing",
+  ifMark: undefined,
+  ifStamp: undefined,
+  alias: { id: `${notePrefix}a`, idleMs: 9_000 },
+};
+const carefully: Replaces = {
+  ...replaces,
+  needs: "user",
+  ifMark: "m",
+  ifStamp: stamp,
+  alias: undefined,
+};
 
 /** One of each, all about a few sessions. */
 export const requests: readonly Write[] = [
@@ -139,6 +155,12 @@ export const requests: readonly Write[] = [
     const update = { ifMark: "sessioncast.savedBy:" };
     encodeStore(writer, 47, { verb: Verb.set, id: "s-1", attributes: [], lifetime, update });
   },
+  (writer) => encodeGet(writer, 48, { id: "s-1", atLeast: undefined, load: { renews: true } }),
+  (writer) => encodeStore(writer, 49, { ...login, id: "s-4", replaces: carefully, owner: "ada" }),
+  (writer) => encodeStore(writer, 50, { ...login, id: "s-5", replaces, ack: ackAll }),
+  (writer) => encodeDestroy(writer, 51, { id: "s-5", reason: "replacement" }),
+  (writer) => encodeGet(writer, 52, { id: "s-5", atLeast: stamp, load: { renews: false } }),
+  (writer) => encodeDestroy(writer, 53, { id: "s-1", reason: "logout", ack: ackAll }),
   (writer) => encodeFlat(writer, 27, Verb.take, "s-1"),
   (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
   (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
@@ -228,7 +250,10 @@ function decoded(body: Buffer): Request | BadRequest {
 
 /** Of all that a request may ask for. */
 function checkLimits(read: Request): void {
+  const { oldId, ifMark, alias } = ("replaces" in read && read.replaces) || {};
+  assert(alias === undefined || alias.id.startsWith(notePrefix));
   const ids = [
+    ...[oldId, ifMark, alias?.id].filter((name) => name !== undefined),
     ...("id" in read ? [read.id] : []),
     ...("newId" in read ? [read.newId] : []),
     ...("unset" in read ? read.unset.filter((name) => name !== ownerName) : []),
@@ -238,6 +263,7 @@ function checkLimits(read: Request): void {
   const values = "attributes" in read ? read.attributes : "set" in read ? read.set : [];
   assert(values.length <= limits.attributesPerSessionMax + 1);
   const times = "lifetime" in read ? Object.values(read.lifetime) : [];
+  times.push(alias?.idleMs);
   if ("idleMs" in read) times.push(read.idleMs);
   if ("ttlMs" in read) times.push(read.ttlMs);
   if ("by" in read) assert(Number.isSafeInteger(read.by));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pack } from "msgpackr";
-import { ownerName } from "../../src/base/stored-names.ts";
+import { Packr, pack } from "msgpackr";
+import { notePrefix, ownerName } from "../../src/base/stored-names.ts";
 import {
   decodeInvalidations,
   decodeWatchEvents,
@@ -11,6 +11,9 @@ import {
 import { FrameSplitter } from "../../src/local/protocol/framing.ts";
 import {
   EventKind,
+  endReasons,
+  needsByNumber,
+  Option,
   type RefusalReason,
   refusals,
   Verb,
@@ -19,13 +22,17 @@ import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 import {
   decodeCountReply,
+  decodeEndReply,
   decodeGetReply,
   decodeListReply,
+  decodeMissReply,
   decodeReplyHead,
   decodeReportReply,
   decodeWriteReply,
+  encodeEndReply,
   encodeGetReply,
   encodeListReply,
+  encodeMissReply,
   encodeRefusal,
   encodeReply,
   encodeWriteReply,
@@ -179,6 +186,123 @@ test("all other requests round-trip", async () => {
         ack,
         ifStamp: undefined,
       });
+    }),
+  );
+});
+
+const plain = { noNullPrototype: true };
+const durations = fc.nat({ max: limits.durationMsMax });
+const aliasIds = fc.string({ maxLength: 60 }).map((hash) => notePrefix + hash);
+const replacements = fc.record(
+  {
+    oldId: names,
+    loadedTime: fc.maxSafeNat(),
+    needs: fc.constantFrom(...needsByNumber),
+    ifMark: fc.option(names, { nil: undefined }),
+    ifStamp: writes,
+    alias: fc.option(fc.record({ id: aliasIds, idleMs: durations }, plain), { nil: undefined }),
+  },
+  plain,
+);
+
+test("the requests of the stores round-trip", async () => {
+  const reasons = fc.constantFrom(...endReasons);
+  const loads = fc.record({ renews: fc.boolean() }, plain);
+  await fc.assert(
+    fc.property(
+      requestIds,
+      names,
+      packed,
+      times,
+      acks,
+      replacements,
+      reasons,
+      loads,
+      (...drawn) => {
+        const [requestId, id, attributes, idleMs, ack, replaces, reason, load] = drawn;
+        const read = (write: (writer: MsgpackWriter) => void) => decodeRequest(readerOf(write));
+        const get = { requestId, verb: Verb.get, id, atLeast: replaces.ifStamp, load };
+        assert.deepEqual(
+          read((writer) => encodeGet(writer, requestId, get)),
+          get,
+        );
+        const end = { requestId, verb: Verb.destroy, id, ack, reason };
+        assert.deepEqual(
+          read((writer) => encodeDestroy(writer, requestId, end)),
+          end,
+        );
+        const lifetime = { idleMs, absoluteMs: undefined };
+        const login = { requestId, verb: Verb.create, id, attributes, lifetime, ack, replaces };
+        const expected = { ...login, attributes: asValues(attributes) };
+        assert.deepEqual(
+          read((writer) => encodeStore(writer, requestId, login)),
+          expected,
+        );
+      },
+    ),
+  );
+});
+
+test("the requests of the stores are refused if an argument is invalid", () => {
+  const old = ["old", 0, 0, null, 0, 0, null, 0];
+  const replace = (at: number, value: unknown, ...options: unknown[]) => [
+    Verb.replace,
+    "new",
+    new Map(),
+    null,
+    null,
+    (old as unknown[]).with(at, value),
+    ...options,
+  ];
+  // biome-ignore format: one case on each line
+  const cases: readonly (readonly [unknown[], RefusalReason | undefined])[] = [
+    [replace(0, "other"), undefined],
+    [replace(0, ""), "idInvalid"],
+    [replace(1, -1), "stampInvalid"],
+    [replace(2, needsByNumber.length), "malformedFrame"],
+    [replace(3, ""), "nameInvalid"],
+    [replace(5, 1), "stampInvalid"],
+    [replace(6, "a session"), "idInvalid"],
+    [replace(7, -1), "numberInvalid"],
+    [replace(0, "other", new Map([[Option.atomic, true]])), "optionInvalid"],
+    [[Verb.replace, "new", new Map(), null, null, old.slice(1)], "malformedFrame"],
+    [[Verb.end, "id", endReasons.length], "malformedFrame"],
+    [[Verb.end, "id"], "malformedFrame"],
+    [[Verb.load, "id", 1], "malformedFrame"],
+    [[Verb.load, "id", true, -1, 0], "stampInvalid"],
+  ];
+  for (const [request, reason] of cases) {
+    const [reader, bytes] = [
+      new MsgpackReader(),
+      new Packr({ useRecords: false }).pack([1, ...request]),
+    ];
+    reader.reset(bytes, 0, bytes.length);
+    const decoded = decodeRequest(reader);
+    assert.equal(decoded.verb === 0 ? decoded.reason : undefined, reason, JSON.stringify(request));
+  }
+});
+
+test("the replies to the stores round-trip, and a session is not taken for a miss", async () => {
+  await fc.assert(
+    fc.property(requestIds, times, fc.boolean(), fc.boolean(), stamps, (...drawn) => {
+      const [requestId, replacedAgoMs, mayBeImported, applied, stamp] = drawn;
+      const reply = (write: (writer: MsgpackWriter) => void) => {
+        const reader = readerOf(write);
+        decodeReplyHead(reader);
+        return reader;
+      };
+      const miss = { replacedAgoMs, mayBeImported };
+      const missed = reply((writer) => encodeMissReply(writer, requestId, miss));
+      assert.deepEqual(decodeMissReply(missed), miss);
+      const outcome = { applied, stamp, refusal: undefined };
+      const ended = reply((writer) => encodeEndReply(writer, requestId, outcome, mayBeImported));
+      const expected = { applied, stamp, confirmations: undefined, mayBeImported };
+      assert.deepEqual(decodeEndReply(ended), expected);
+      const view = packedView({ attributes: [], stamp, expiresAtMs: 0 });
+      const found = reply((writer) => encodeGetReply(writer, requestId, view));
+      assert.equal(decodeMissReply(found), undefined);
+      assert.deepEqual(decodeGetReply(found, () => {})?.stamp, stamp);
+      for (const reader of [missed, ended, found]) assert.ok(reader.finished);
     }),
   );
 });
@@ -415,6 +539,8 @@ test("no input makes a decoder throw, and trailing bytes are rejected", async ()
     decodeRequest,
     decodeReplyHead,
     (reader) => decodeGetReply(reader, () => {}),
+    decodeMissReply,
+    decodeEndReply,
     decodeWriteReply,
     decodeListReply,
     decodeCountReply,

@@ -9,6 +9,7 @@ export const slowestFiles: readonly string[] = [
   "cluster/replication/upgrade",
   "cluster/redis/redis-libraries",
   "cluster/frameworks/stores",
+  "cluster/frameworks/random-logins",
   "cluster/storage/disk",
   "cluster/storage/backing",
   "cluster/servers/php-servers",

@@ -1,4 +1,4 @@
-import { endName, storeMarkName } from "../../base/stored-names.ts";
+import { endName, storeIdName, storeMarkName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributesOf, withAttributes } from "../engine/attributes.ts";
 import type { Baseline } from "../engine/baseline.ts";
@@ -20,7 +20,9 @@ export interface LoadedSession {
   readonly baseline: Baseline;
 }
 
-interface SaveOptions extends Pick<Wanted, "isWhole" | "repeatsCookie"> {
+interface SaveOptions extends Pick<Wanted, "isWhole" | "isAsked" | "mayRestart" | "repeatsCookie"> {
+  /** The value of `storeIdName`. */
+  readonly storeId?: string | undefined;
   /** A key of the session object that is not stored. */
   readonly omitted?: string | undefined;
 }
@@ -37,7 +39,7 @@ export class ConnectSessions {
   }
 
   async load(id: string, visit: Visit | undefined): Promise<LoadedSession | "none" | "replaced"> {
-    const loaded = await this.engine.loadNamed(id, visit);
+    const loaded = await this.engine.load(id, visit);
     if (loaded === "lost")
       return { session: undefined, baseline: this.engine.emptyBaseline(id, "lost") };
     return typeof loaded === "string" ? loaded : this.take(id, loaded);
@@ -60,11 +62,12 @@ export class ConnectSessions {
   async save(
     baseline: Baseline,
     session: object,
-    { isWhole, repeatsCookie, omitted }: SaveOptions,
+    { isWhole, isAsked, mayRestart, repeatsCookie, omitted, storeId }: SaveOptions,
   ): Promise<void> {
     const [{ engine }, { id, state, snapshot }] = [this, baseline];
     const attributes = this.attributesOf(session);
     if (omitted !== undefined) attributes.delete(omitted);
+    if (storeId !== undefined) attributes.set(storeIdName, storeId);
     // A login that failed in an outage leaves an empty new session, which frameworks try to save.
     if (state === "absent" && isEmpty(attributes) && engine.outages.has(id)) return;
     if (state === "lost") attributes.delete("cookie");
@@ -80,17 +83,19 @@ export class ConnectSessions {
       idleMs,
       owner,
       isWhole,
+      isAsked,
+      mayRestart,
       replacesAll,
       repeatsCookie,
       holdsCookie,
     });
   }
 
-  protected attributesOf(session: object): Map<string, Attribute> {
+  attributesOf(session: object): Map<string, Attribute> {
     return attributesOf(session, this.#reserved, attributeWithCookie);
   }
 
-  protected idleMsOf({ snapshot }: Baseline, session: object): number {
+  idleMsOf({ snapshot }: Baseline, session: object): number {
     return idleMsOf(session, Date.now(), snapshot.idleMs) ?? this.engine.idleMs;
   }
 }

@@ -1,37 +1,46 @@
 /**
- * A session's own logout also ends the login that has replaced its id, and an app's call of
- * `store.destroy` ends only that id. A store gets the same call for both from express-session and @fastify/session.
- * So the `destroy` of their session class is wrapped, since Fastify does not show a store each object.
+ * express-session and @fastify/session call a store in the same way for a session's own logout, for its
+ * regeneration, and for the app's `store.destroy`. Only a logout also ends the login that has replaced
+ * its id. So the methods of their session class are wrapped, since Fastify does not show a store each object.
  */
 import { lru } from "../../base/lru.ts";
+import type { Ending } from "../engine/session-source.ts";
 import { limits } from "../limits.ts";
 
-/** The ids whose next `destroy` in a store is a logout. */
-export const ownLogouts = lru<string, true>(limits.sessionsRemembered);
-const watched = new WeakSet<object>();
-/** Set during the synchronous part of a logout, in which a subclass may pass on another id. */
-let isLoggingOut = false;
+export const logout: Ending = { reason: "logout" };
 
-/** Whether a store's current call of `destroy` comes from a session's own. */
-export function takeLogout(id: string): boolean {
-  return ownLogouts.delete(id) || isLoggingOut;
+/** What the next `destroy` of each id in a store is for. */
+export const ownEndings = lru<string, Ending>(limits.sessionsRemembered);
+/** Set during the synchronous part of such a call, in which a subclass may pass on another id. */
+let running: Ending | undefined;
+
+/** Returns undefined if a store's current call of `destroy` comes from the app's own code. */
+export function takeEnding(id: string): Ending | undefined {
+  const ending = ownEndings.peek(id);
+  if (ending !== undefined) ownEndings.delete(id);
+  return ending ?? running;
 }
 
-/** `idName` is the property with the stored id. Returns false if the object is no session of a framework. */
-export function watchLogouts(session: object, idName: string): boolean {
-  const prototype = Object.getPrototypeOf(session);
-  if (watched.has(prototype)) return true;
-  const destroy: unknown = prototype?.destroy;
-  if (typeof destroy !== "function" || !(idName in session)) return false;
-  watched.add(prototype);
-  prototype.destroy = function (this: object, ...given: unknown[]) {
-    ownLogouts.set(Reflect.get(this, idName), true);
-    isLoggingOut = true;
-    try {
-      return destroy.apply(this, given);
-    } finally {
-      isLoggingOut = false;
-    }
-  };
-  return true;
+/** Runs `act`, which calls a store's `destroy` for this id. */
+export function announceEnding<T>(id: string, ending: Ending, act: () => T): T {
+  ownEndings.set(id, ending);
+  running = ending;
+  try {
+    return act();
+  } finally {
+    running = undefined;
+  }
+}
+
+/** Wraps a method of a framework's session class. Call it once for each class and method. */
+export function watchEnding(
+  prototype: object,
+  name: string,
+  ending: Ending,
+  idOf: (session: object) => string,
+): void {
+  const method: (...given: unknown[]) => unknown = Reflect.get(prototype, name);
+  Reflect.set(prototype, name, function (this: object, ...given: unknown[]) {
+    return announceEnding(idOf(this), ending, () => method.apply(this, given));
+  });
 }

@@ -1,3 +1,4 @@
+import type { OldSession } from "../../client/store-calls.ts";
 import type { ReadonlySnapshot } from "./snapshot.ts";
 
 /**
@@ -7,23 +8,34 @@ import type { ReadonlySnapshot } from "./snapshot.ts";
  * - `suspended`: it has expired during this request, which may still save it (see `keepAlive`);
  * - `ended`: it was stored, but a write or a check has found that it no longer exists;
  * - `lost`: loading or saving has failed, so nothing more is saved;
- * - `replaced`: a login has just replaced its id (see `Rotations`), or it is both ended and lost.
+ * - `replaced`: its id is in its grace period, its further step was refused, or it is both ended and lost.
  *   Nothing is saved, and no cookie is set.
  */
 export type State = "absent" | "stored" | "suspended" | "ended" | "lost" | "replaced";
 
-/** How a session has come to replace another one. `Rotations` makes and changes this record. */
+/** How a store wants a session to replace another one. */
+export interface RegenerationTerms {
+  /** What must be left of the old session; by default nothing. Otherwise the save fails with SESSIONCAST_CONFLICT. */
+  readonly needs?: OldSession["needs"];
+  /** The same if the old session lives, and has another stamp. */
+  readonly ifStamp?: string | undefined;
+  readonly alias?: OldSession["alias"];
+  /** Whether the store has ended the old id already. */
+  readonly isEnded?: boolean;
+  /** Whether the store holds the response for `SessionEngine.confirm`, so that the end of the old id needs no wait. */
+  readonly isHeld?: boolean;
+}
+
+/** How a session has come to replace another one. Its first save sends this along. */
 export interface Regeneration {
-  /** The id that was replaced. */
+  /** The id that is replaced. */
   readonly from: string;
   /** The stamp of the session that the request has loaded, whose values the new one may have. */
   readonly loadedStamp: string | undefined;
-  /** Whether the request saved the old session first, as logouts do to remove its user. */
-  isAfterSave: boolean;
-  /** Whether an earlier request had stored the old session. */
-  readonly isReturningUser: boolean;
-  /** Whether `Rotations.conclude` has decided if this was a login or a logout. */
-  isConcluded: boolean;
+  readonly ifMark: string | undefined;
+  /** Whether the old session is still the string that an import has brought. */
+  readonly isImported: boolean;
+  readonly terms: RegenerationTerms;
 }
 
 /**
@@ -46,4 +58,6 @@ export interface Baseline {
   readonly isNew: boolean;
   /** Set if this request has begun the session to replace another one. */
   readonly regenerated: Regeneration | undefined;
+  /** Whether no write has yet asked the other nodes to confirm the end of the id that this one replaces. */
+  readonly owesConfirmation: boolean;
 }

@@ -64,7 +64,7 @@ export class KeyValues {
     if (ttlMs !== undefined) attributes.set(endName, Date.now() + ttlMs);
     const owner = options.owner && engine.sessions.ownerOf(options.owner);
     const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner };
-    if (await engine.replace(id, wanted)) return true;
+    if (await engine.overwrite(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
     // The app reuses its keys, so an earlier read of this key does not show that the write is a late save.
     engine.cutoff.loaded(id, undefined);

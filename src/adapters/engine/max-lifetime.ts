@@ -1,12 +1,12 @@
 import { sinceName } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
+import { ignoreTooLarge } from "../../client/ignored-errors.ts";
 import { durationOption } from "../../client/option-values.ts";
 import { ackLocal } from "./acks.ts";
 import { type Attributes, valuesOf } from "./attributes.ts";
 import { tagOf } from "./digests.ts";
-import { ignoreTooLarge } from "./ignored-errors.ts";
 import { withoutOverflow } from "./overflow.ts";
-import type { SessionSource, SourceParts } from "./session-source.ts";
+import { revocation, type SessionSource, type SourceParts } from "./session-source.ts";
 import type { Owner, Snapshot } from "./snapshot.ts";
 import type { StoreSettings } from "./store-options.ts";
 
@@ -37,8 +37,7 @@ export class MaxLifetime {
   }
 
   /** Returns a loaded session unless its time is over. One that does not count yet counts from now. */
-  async admit(id: string, stored: Session | undefined): Promise<Session | undefined> {
-    if (stored === undefined) return undefined;
+  async admit(id: string, stored: Session): Promise<Session | undefined> {
     const { client, sessions, source } = this.#parts;
     const endMs = this.endOf(id, stored);
     if (endMs === undefined) {
@@ -47,7 +46,7 @@ export class MaxLifetime {
       Object.assign(stored.attributes, set);
     } else if (endMs <= Date.now()) {
       // A store without the option may have renewed the session, and would go on serving it.
-      await source.destroy(id);
+      await source.destroy(id, revocation);
       return undefined;
     }
     return stored;

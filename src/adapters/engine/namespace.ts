@@ -1,10 +1,10 @@
 import { codeOf } from "../../base/error-code.ts";
 import { storeMarkName } from "../../base/stored-names.ts";
 import type { Client, ListOptions, Session, SessionList } from "../../client/connect.ts";
+import { ignoreOutage } from "../../client/ignored-errors.ts";
 import { warnOnce } from "../../client/option-values.ts";
 import { ofLogins, withKinds } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
-import { ignoreOutage } from "./ignored-errors.ts";
 
 /** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;

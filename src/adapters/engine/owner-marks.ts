@@ -5,7 +5,8 @@ import { setTimeout } from "node:timers/promises";
 import { lru } from "../../base/lru.ts";
 import { guessedMarkText, ownerMarkPrefix, reservedPrefix } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
-import { attributesApart, onlyAttributes } from "../../client/store-switches.ts";
+import { type Found, isSession } from "../../client/store-calls.ts";
+import { asLoad, attributesApart, onlyAttributes } from "../../client/store-switches.ts";
 import { limits } from "../limits.ts";
 
 /** Each save needs its user's mark several times, and a hash costs more than the rest of a small save. */
@@ -20,11 +21,14 @@ export function ownerMarkOf(owner: string | null): string {
   return mark;
 }
 
-/** The options of `get` for a request's session. They ask for a copy that the app may modify. */
-export const forRequest = { mutable: true, [attributesApart]: ownerMarkPrefix } as const;
+const withMarksApart = { mutable: true, [attributesApart]: ownerMarkPrefix } as const;
+
+/** The options of `load` for a request's session. They ask for a copy that the app may modify. */
+export const forRequest = { ...withMarksApart, [asLoad]: { renews: false } } as const;
+export const forRenewingRequest = { ...withMarksApart, [asLoad]: { renews: true } } as const;
 
 /** The options of `get` for a check of a session, which needs none of the app's values. */
-export const forCheck = { ...forRequest, [onlyAttributes]: reservedPrefix } as const;
+export const forCheck = { ...withMarksApart, [onlyAttributes]: reservedPrefix } as const;
 
 /** Returns the values of a session's marks by name. */
 export function ownerMarksIn(session: Session): ReadonlyMap<string, unknown> {
@@ -47,12 +51,10 @@ export function isMixed(session: Session): boolean {
 const unrepaired = lru<string, string>(limits.sessionsRemembered);
 
 /** Reads a session. If it is mixed, this waits for the login to overwrite it. */
-export async function readRepaired(
-  read: () => Promise<Session | undefined>,
-): Promise<Session | undefined> {
+export async function readRepaired<T extends Found>(read: () => Promise<T>): Promise<T> {
   for (let waitMs = 2; ; waitMs *= 2) {
     const session = await read();
-    if (session === undefined || !isMixed(session)) return session;
+    if (!isSession(session) || !isMixed(session)) return session;
     if (waitMs > limits.mixedWaitMsMax) unrepaired.set(session.id, session.stamp);
     if (unrepaired.peek(session.id) === session.stamp) return session;
     await setTimeout(waitMs);

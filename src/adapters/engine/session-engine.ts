@@ -1,6 +1,6 @@
 import type { EventEmitter } from "node:events";
-import { isDeepStrictEqual } from "node:util";
 import { traceOf } from "../../base/error-trace.ts";
+import { lru } from "../../base/lru.ts";
 import {
   endName,
   formerOwnerName,
@@ -10,6 +10,7 @@ import {
   sinceName,
   storeMarkName,
 } from "../../base/stored-names.ts";
+import { listenWeakly } from "../../client/client-events.ts";
 import {
   Client,
   type DestroyAllResult,
@@ -18,31 +19,42 @@ import {
 } from "../../client/connect.ts";
 import type { ConnectionEvent } from "../../client/connection.ts";
 import { warnOnce } from "../../client/option-values.ts";
+import { type Found, isSession } from "../../client/store-calls.ts";
+import { limits } from "../limits.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import type { Attribute } from "./attributes.ts";
-import type { Baseline, State } from "./baseline.ts";
-import { listenWeakly } from "./client-events.ts";
+import type { Baseline, RegenerationTerms, State } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { Cutoff } from "./cutoff.ts";
 import { isOver } from "./fixed-end.ts";
-import { ignoreOutage } from "./ignored-errors.ts";
 import { MaxLifetime } from "./max-lifetime.ts";
 import { isMissing, Namespace } from "./namespace.ts";
 import { isOwnerId, type OwnerId } from "./owner-id.ts";
-import { forCheck, hasGuessedOwner, ownerMarksIn, readRepaired } from "./owner-marks.ts";
+import { hasGuessedOwner, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import { Owners } from "./owners.ts";
 import { RecentOutages } from "./recent-outages.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
-import { type MissedId, type ReplacedId, Rotations } from "./rotations.ts";
-import { OwnSessions, type SessionSource, type SourceWrapper } from "./session-source.ts";
+import {
+  type Ending,
+  OwnSessions,
+  revocation,
+  type SessionSource,
+  type SourceWrapper,
+} from "./session-source.ts";
 import { SessionWrites, type Wanted } from "./session-writes.ts";
 import { Snapshot, unknownOwner } from "./snapshot.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { TrackedBaseline } from "./tracked-baseline.ts";
 import { Turns } from "./turns.ts";
 
-/** `lost` means that the sidecar was unavailable, and `onUnavailable` lets the request continue. */
-export type Loaded = Session | "none" | "lost";
+/**
+ * `replaced` means that the id is in its grace period. `lost` means that the sidecar was unavailable,
+ * and `onUnavailable` lets the request continue.
+ */
+export type Loaded = Session | "none" | "replaced" | "lost";
+
+/** An id that a browser has sent, and for which this node has no session. */
+export type MissedId = { readonly id: string; readonly isReplaced: boolean };
 
 /**
  * Loads, saves and destroys sessions for the stores of all frameworks, and owns their baselines. It
@@ -57,8 +69,7 @@ export class SessionEngine {
   readonly merges: boolean;
   readonly sessions: Namespace;
   readonly owners: Owners;
-  readonly rotations: Rotations;
-  readonly cutoff: Cutoff;
+  readonly cutoff = new Cutoff();
   readonly source: SessionSource;
   /** Undefined without the option `absoluteMs`. */
   readonly maxLifetime: MaxLifetime | undefined;
@@ -66,6 +77,11 @@ export class SessionEngine {
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
   readonly #writes: SessionWrites;
+  /**
+   * In whose place each new session was begun. The app can destroy only the new session. But the missed
+   * one may still be replicating from another node, so a logout must end both.
+   */
+  readonly #missed = lru<string, string>(limits.sessionsRemembered);
   readonly #turns = new Turns();
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
@@ -78,8 +94,6 @@ export class SessionEngine {
     this.ack = settings.consistency === "all" ? ackAll : ackLocal;
     this.sessions = new Namespace(this.client, settings.prefix);
     this.owners = new Owners(settings.owner, this.sessions);
-    this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
-    this.cutoff = new Cutoff(this.client);
     this.idleMs = settings.idleMs;
     this.merges = settings.merge;
     const own = new OwnSessions(this, () => events.emit("behind"));
@@ -121,41 +135,14 @@ export class SessionEngine {
     return (this.maxLifetime.endOf(id, copy) ?? 0) > Date.now() ? copy : undefined;
   }
 
-  async load(id: string, visit: Visit | undefined): Promise<Loaded> {
-    const loaded = await this.#load(id, () => {
-      const [loading, { maxLifetime }] = [this.source.load(id, visit), this];
-      return maxLifetime ? loading.then((stored) => maxLifetime.admit(id, stored)) : loading;
-    });
-    if (loaded !== "lost") this.cutoff.loaded(id, loaded === "none" ? undefined : loaded);
-    return typeof loaded === "object" && isOver(loaded) ? "none" : loaded;
-  }
-
-  /** Loads the session that a cookie names. `replaced` means a login just replaced its id. */
-  async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | "replaced"> {
-    const loaded = await this.load(id, visit);
-    if (loaded !== "none") return loaded;
-    const grace = await this.graceOf(id);
-    return typeof grace === "string" ? grace : "replaced";
-  }
-
-  /** Whether `load` would find nothing in a store that has neither imports nor `absoluteMs`. */
-  async isGone(id: string): Promise<boolean> {
-    const read = () => this.client.get(this.sessions.idOf(id), forCheck);
-    const found = await this.#load(id, () => readRepaired(read));
-    return typeof found === "object" ? isOver(found) : found === "none";
-  }
-
-  graceOf(id: string): Promise<ReplacedId | "none" | "lost"> {
-    return this.#load(id, () => this.rotations.graceOf(id));
-  }
-
-  async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
+  /** With `renews`, the load also restarts the idle timeout if it can. `touch` then has nothing to send. */
+  async load(id: string, visit: Visit | undefined, renews = false): Promise<Loaded> {
     if (!this.sessions.canHold(id) || this.sessions.idOf(id).startsWith(notePrefix)) return "none";
     const startMs = performance.now();
+    let found: Found | undefined;
     try {
-      const session = await this.#turns.take(id, false, read);
-      this.outages.forget(id);
-      return session ?? "none";
+      found = await this.#turns.take(id, false, () => this.source.load(id, visit, renews));
+      if (this.maxLifetime && isSession(found)) found = await this.maxLifetime.admit(id, found);
     } catch (error) {
       if (!isUnavailable(error)) throw error;
       this.outages.note(id, error, startMs);
@@ -163,6 +150,11 @@ export class SessionEngine {
       this.#events.emit("unavailable", error);
       return "lost";
     }
+    this.outages.forget(id);
+    this.cutoff.loaded(id, isSession(found) ? found : undefined);
+    if (isSession(found)) return isOver(found) ? "none" : found;
+    const replacedAgoMs = found?.replacedAgoMs ?? Number.POSITIVE_INFINITY;
+    return replacedAgoMs < this.#settings.loginGraceMs ? "replaced" : "none";
   }
 
   /** Returns the baseline of a loaded session. `attributes` are those that the app was given. */
@@ -200,15 +192,43 @@ export class SessionEngine {
 
   /** Returns the baseline of a session that the framework has begun because it found none. */
   baselineInsteadOf(missed: MissedId | undefined, newId: string): Baseline {
-    if (missed !== undefined) this.rotations.noteMissed(missed.id, newId);
+    if (missed && missed.id !== newId) this.#missed.set(newId, missed.id);
     return new TrackedBaseline(newId, missed?.isReplaced ? "replaced" : "absent");
   }
 
-  /** Returns the baseline of the session that replaces a retired one. `loaded` is the request's own. */
-  successorOf(old: Baseline, newId: string, loaded: Baseline = old): Baseline {
-    const { wasSaved } = TrackedBaseline.of(old);
-    const regenerated = this.rotations.regenerationOf(old, wasSaved, newId, loaded);
-    return new TrackedBaseline(newId, "absent", undefined, regenerated);
+  /** Returns the baseline of a session whose first save ends `old`, and starts the new id in one step. */
+  successorOf(old: Baseline, newId: string, given: RegenerationTerms): Baseline {
+    const { id, snapshot, wasStored, regenerated: earlier } = old;
+    // A session that was never stored has only stood in for the one before it.
+    const from = wasStored ? id : (earlier?.from ?? this.#missed.peek(id) ?? id);
+    if (!this.sessions.canHold(from)) return new TrackedBaseline(newId, "absent");
+    TrackedBaseline.of(old).hasSuccessor = true;
+    if (from !== newId) this.#missed.set(newId, from);
+    // `confirm` ends the old id once more, so it must differ from the new one.
+    const terms =
+      given.isHeld && (from === newId || !this.awaitsPeers) ? { ...given, isHeld: false } : given;
+    return new TrackedBaseline(newId, "absent", undefined, {
+      from,
+      loadedStamp: snapshot.loadedStamp ?? earlier?.loadedStamp,
+      ifMark: this.owners.areNamed
+        ? (snapshot.ownerMarks[0] ?? ownerMarkOf(snapshot.owner))
+        : undefined,
+      isImported: !snapshot.isMergeable,
+      terms,
+    });
+  }
+
+  /**
+   * Call this before a response leaves whose regeneration `isHeld`. It waits for the other nodes to have
+   * the end of the old id, and returns undefined if a save has asked for that.
+   */
+  confirm(of: Baseline): Promise<unknown> | undefined {
+    const baseline = TrackedBaseline.of(of);
+    const { id, regenerated, owesConfirmation } = baseline;
+    if (regenerated === undefined || !owesConfirmation) return undefined;
+    baseline.owesConfirmation = false;
+    const end = () => this.#writes.destroy(regenerated.from, { reason: "replacement" });
+    return this.#write(regenerated.from, () => this.#turns.take(id, false, end));
   }
 
   /** Call this for an attribute that the app does not get, so that saves do not remove it. */
@@ -223,9 +243,7 @@ export class SessionEngine {
 
   /** Call this in place of `save` if a second load has shown that the session has ended. */
   skipSaveOfEnded(baseline: Baseline): void {
-    const tracked = TrackedBaseline.of(baseline);
-    tracked.wasSaved = true;
-    tracked.noteExists(false);
+    TrackedBaseline.of(baseline).noteExists(false);
   }
 
   /**
@@ -244,9 +262,8 @@ export class SessionEngine {
    */
   async save(of: Baseline, wanted: Wanted): Promise<void> {
     const baseline = TrackedBaseline.of(of);
-    const { id, state } = baseline;
+    const { id, state, regenerated } = baseline;
     const { attributes } = wanted;
-    baseline.wasSaved = true;
     if (isMissing(id)) return warnOnce("a store's set() saves nothing without an id: pass one");
     if (baseline.isUnsaved) {
       if (state === "lost" && attributes.size > 0) this.#events.emit("dropped");
@@ -259,76 +276,23 @@ export class SessionEngine {
     const isExclusive = state === "absent" || !baseline.snapshot.isMergeable;
     const limited = this.maxLifetime?.limitSave(baseline, wanted) ?? wanted;
     const write = () => this.#writes.save(baseline, limited);
-    const saved = this.#write(id, () => this.#turns.take(id, isExclusive, write), "dropped");
+    const inTurn = () => this.#turns.take(id, isExclusive, write);
+    // A save that also ends an id is never dropped, and fails at once after an outage of that id.
+    const ends = state === "absent" && regenerated?.terms.isEnded !== true && regenerated;
+    const saved = ends ? this.#write(ends.from, inTurn) : this.#write(id, inTurn, "dropped");
     // An earlier save of this request may have sent the changes, and still wait for other nodes.
     baseline.saving = this.#track(id, saved);
     await saved;
+    if (regenerated !== undefined) this.#missed.delete(id);
+    // The app may have saved so that it can write to the response by itself.
+    if (baseline.owesConfirmation && state !== "absent") await this.confirm(baseline);
     if (saving !== undefined) await saving;
   }
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
-  replace(id: string, wanted: Wanted): Promise<boolean> {
+  overwrite(id: string, wanted: Wanted): Promise<boolean> {
     if (this.sessions.mark !== undefined) wanted.attributes.set(storeMarkName, this.sessions.mark);
-    return this.#turns.take(id, false, () => this.#writes.replace(id, wanted));
-  }
-
-  /**
-   * Moves a session to a new id, with what parallel requests have saved.
-   * Returns its last content and its new baseline, or undefined if a logout or another login has come
-   * first. The client's `rotate` would keep the absolute deadline, which has to count from the login.
-   */
-  async move(
-    baseline: Baseline,
-    newId: string,
-    guestValuesOf: (stored: Session) => readonly string[],
-  ): Promise<{ stored: Session; baseline: Baseline } | undefined> {
-    const [{ client, sessions }, { id, isNew }] = [this, baseline];
-    const idleMs = baseline.snapshot.idleMs ?? this.idleMs;
-    const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
-    let moved: Session | undefined;
-    const write = async () => {
-      const stored = await readRepaired(() => client.get(from));
-      if (stored === undefined) return;
-      await this.rotations.begin(id, guestValuesOf(stored));
-      // The copy and its link are written first, so that a logout always finds one of the two ids.
-      await client.create(to, stored.attributes, { idleMs, owner: stored.owner, ...ackLocal });
-      await this.rotations.succeed(id, newId, idleMs, !isNew);
-      const [last = stored, wasLive] = await Promise.all([
-        client.get(from),
-        this.#writes.destroy(id),
-      ]);
-      if (!wasLive) return void (await this.#writes.destroy(newId));
-      moved = last;
-      if (isDeepStrictEqual(last.attributes, stored.attributes)) return;
-      // Another request has saved meanwhile. If copying that fails, the new id is still used.
-      await client
-        .set(to, last.attributes, { idleMs, owner: last.owner, ...ackLocal })
-        .catch(ignoreOutage);
-    };
-    await this.#write(id, () => this.#turns.take(id, false, write));
-    return moved && { stored: moved, baseline: TrackedBaseline.of(baseline).movedTo(newId) };
-  }
-
-  /**
-   * Destroys a session that the framework will replace, and starts its id's grace period. The grace
-   * is cancelled if the headers are sent by then: the browser cannot get the new id, and must be
-   * allowed a new cookie.
-   */
-  async retire(
-    { id, wasStored }: Baseline,
-    response?: { readonly headersSent: boolean },
-    destroy: () => Promise<unknown> = () => this.destroy(id),
-  ): Promise<void> {
-    let isOwnGrace = false;
-    const begin = async () => (isOwnGrace = await this.rotations.begin(id));
-    if (wasStored) await this.#write(id, begin);
-    await destroy();
-    if (isOwnGrace && response?.headersSent) await this.rotations.cancel(id);
-  }
-
-  /** Starts the grace period of an id whose session the framework has already destroyed. */
-  retired(id: string): Promise<void> {
-    return this.#write(id, () => this.rotations.begin(id), "dropped");
+    return this.#turns.take(id, false, () => this.#writes.overwrite(id, wanted));
   }
 
   /** Resolves when the pending saves and logouts of these sessions have finished. */
@@ -362,35 +326,41 @@ export class SessionEngine {
   }
 
   /** Destroys a session, and any in whose place the framework had begun it. Returns whether it was live. */
-  async destroy(id: string): Promise<boolean> {
+  async destroy(id: string, ending: Ending = revocation): Promise<boolean> {
     let wasLive = false;
-    const destroy = (each: string) =>
-      this.#turns.take(each, false, () => this.#writes.destroy(each));
+    const destroy = (each: string, why: Ending) =>
+      this.#turns.take(each, false, () => this.#writes.destroy(each, why));
     const destroyed = this.#write(id, async () => {
-      [wasLive = false] = await Promise.all(this.rotations.withMissedIds(id).map(destroy));
+      // The request has not loaded the missed id, so that id's successors are not its own.
+      const missed = this.#missed.peek(id);
+      const ofMissed = { ...ending, reason: "revocation" } as const;
+      [wasLive] = await Promise.all([destroy(id, ending), missed && destroy(missed, ofMissed)]);
     });
     void this.#track(id, destroyed);
     await destroyed;
     return wasLive;
   }
 
-  /** Destroys a session, its successors, and the other sessions of the same login. */
-  async logOut(id: string): Promise<void> {
-    await this.destroy(id);
-    await this.endRelatives(id);
-  }
-
-  endRelatives(id: string): Promise<void> {
-    const ended = this.rotations.end(id);
-    void this.#track(id, ended);
-    return ended;
-  }
-
-  /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
-  conclude(baseline: Baseline, values: object): Promise<void> | undefined {
-    const ended = this.rotations.conclude(baseline, values, this.owners);
-    if (ended !== undefined) void this.#track(baseline.id, ended);
-    return ended;
+  /**
+   * Destroys a request's own session for the app's `store.destroy`. As in a plain store, that request's
+   * save starts the id again if it has other values than `capture` returns now.
+   */
+  async revokeOwn(of: Baseline, capture: () => Map<string, Attribute>): Promise<unknown> {
+    const baseline = TrackedBaseline.of(of);
+    let attributes: Map<string, Attribute>;
+    try {
+      attributes = capture();
+    } catch {
+      // A value that cannot be stored must not keep a session from ending.
+      return this.destroy(of.id);
+    }
+    const destroy = async () => {
+      if (await this.#writes.destroy(of.id)) baseline.revokedWith = new Snapshot({ attributes });
+    };
+    // The turn is exclusive, since the request may save without waiting for the result.
+    const destroyed = this.#write(of.id, () => this.#turns.take(of.id, true, destroy));
+    void this.#track(of.id, destroyed);
+    return destroyed;
   }
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */

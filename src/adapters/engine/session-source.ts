@@ -1,13 +1,30 @@
 import { codeOf } from "../../base/error-code.ts";
 import { stringName } from "../../base/stored-names.ts";
-import type { Client, DestroyAllResult, Session } from "../../client/connect.ts";
+import type { Client, DestroyAllResult, GetOptions, Session } from "../../client/connect.ts";
+import {
+  type Ended,
+  type EndReason,
+  end,
+  type Found,
+  load,
+  plainMiss,
+} from "../../client/store-calls.ts";
 import { onlyUnprefixed } from "../../client/store-switches.ts";
-import type { Ack } from "./acks.ts";
+import { type Ack, ackLocal } from "./acks.ts";
 import type { Baseline } from "./baseline.ts";
 import type { Consistency, Visit } from "./consistency.ts";
 import { type Namespace, type OwnedSessions, ownCopy } from "./namespace.ts";
-import { forRequest, isMixed, readRepaired } from "./owner-marks.ts";
+import { forRenewingRequest, forRequest, isMixed, readRepaired } from "./owner-marks.ts";
 import type { Owners } from "./owners.ts";
+
+/** Why a session is destroyed. With `isHeld`, a later write waits for the other nodes in its place. */
+export interface Ending {
+  readonly reason: EndReason;
+  readonly isHeld?: boolean;
+}
+
+/** The app ends an id, and nothing else. */
+export const revocation: Ending = { reason: "revocation" };
 
 /** A save that the engine wants to make. */
 export interface PlannedSave {
@@ -25,13 +42,14 @@ export interface PlannedSave {
 export interface SessionSource {
   /** Returns the session from the near cache, or undefined if it must be loaded. */
   peek(id: string): Session | undefined;
-  load(id: string, visit: Visit | undefined): Promise<Session | undefined>;
+  /** With `renews`, the read also restarts the session's idle timeout if it can. */
+  load(id: string, visit: Visit | undefined, renews: boolean): Promise<Found>;
   /** Whether a changed attribute can be merged into this loaded session. */
   isMergeable(loaded: Session): boolean;
   /** Calls `write`, once nothing else that the source holds can undo it. */
   save(planned: PlannedSave): Promise<unknown>;
-  /** Returns whether the session was live. */
-  destroy(id: string): Promise<boolean>;
+  /** `applied` says whether the session was live. */
+  destroy(id: string, ending: Ending): Promise<Ended>;
   /** Destroys the sessions of these users, apart from the one whose id is `except`. */
   destroyAll(owners: readonly string[], except: string | undefined): Promise<DestroyAllResult>;
   /** Returns the sessions that `destroyAll` would end. Their ids have the store's prefix. */
@@ -71,8 +89,9 @@ export class OwnSessions implements SessionSource {
     return copy && (isMixed(copy) || stringName in copy.attributes) ? undefined : copy;
   }
 
-  load(id: string, visit: Visit | undefined): Promise<Session | undefined> {
-    return readRepaired(() => this.#read(this.#parts.sessions.idOf(id), visit));
+  load(id: string, visit: Visit | undefined, renews: boolean): Promise<Found> {
+    const options = renews ? forRenewingRequest : forRequest;
+    return readRepaired(() => this.#read(this.#parts.sessions.idOf(id), visit, options));
   }
 
   isMergeable(): boolean {
@@ -83,11 +102,11 @@ export class OwnSessions implements SessionSource {
     return write(true);
   }
 
-  async destroy(id: string): Promise<boolean> {
+  async destroy(id: string, { reason, isHeld }: Ending): Promise<Ended> {
     const { client, sessions, consistency, ack } = this.#parts;
-    const { applied, stamp } = await client.destroy(sessions.idOf(id), ack);
-    consistency?.noteWrite(sessions.idOf(id), stamp);
-    return applied;
+    const ended = await end(client, sessions.idOf(id), reason, isHeld ? ackLocal : ack);
+    consistency?.noteWrite(sessions.idOf(id), ended.stamp);
+    return ended;
   }
 
   async destroyAll(
@@ -132,24 +151,24 @@ export class OwnSessions implements SessionSource {
     }
   }
 
-  #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
+  #read(id: string, visit: Visit | undefined, options: GetOptions): Promise<Found> {
     const { client, consistency } = this.#parts;
     const stamps =
       visit && !visit.isBehind ? (consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
-    if (visit === undefined || stamps.length === 0) return client.get(id, forRequest);
-    return this.#readAfter(id, stamps).catch((error: unknown) => {
+    if (visit === undefined || stamps.length === 0) return load(client, id, options);
+    return this.#readAfter(id, stamps, options).catch((error: unknown) => {
       if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
       visit.isBehind = true;
       this.#onBehind();
-      return client.get(id, forRequest);
+      return load(client, id, options);
     });
   }
 
   /** Waits for the writes with these stamps, and returns the last reply, which includes them all. */
-  async #readAfter(id: string, stamps: readonly string[]): Promise<Session | undefined> {
-    let latest: Session | undefined;
+  async #readAfter(id: string, stamps: readonly string[], options: GetOptions): Promise<Found> {
+    let latest: Found = plainMiss;
     const reads = stamps.map(async (atLeast) => {
-      latest = await this.#parts.client.get(id, { atLeast, ...forRequest });
+      latest = await load(this.#parts.client, id, { atLeast, ...options });
     });
     await Promise.all(reads);
     return latest;

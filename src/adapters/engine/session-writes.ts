@@ -1,20 +1,20 @@
 import { endName, overflowName, reservedPrefix, sinceName } from "../../base/stored-names.ts";
 import type { Client, WriteResult } from "../../client/connect.ts";
+import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "../../client/ignored-errors.ts";
+import { replace, update } from "../../client/store-calls.ts";
 import { limits } from "../limits.ts";
 import { type Ack, ackAll, ackLocal } from "./acks.ts";
 import { type Attribute, type Attributes, storedValuesOf } from "./attributes.ts";
+import type { Regeneration } from "./baseline.ts";
 import type { Cutoff } from "./cutoff.ts";
-import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "./ignored-errors.ts";
 import type { MaxLifetime } from "./max-lifetime.ts";
 import type { Namespace } from "./namespace.ts";
 import { fitsAttributes, withOverflow } from "./overflow.ts";
 import { forCheck, isMixed, ownerMarkOf, ownerMarksIn } from "./owner-marks.ts";
 import { isNeedlessRenewal } from "./renewal.ts";
-import type { Rotations } from "./rotations.ts";
-import type { SessionSource, SourceParts } from "./session-source.ts";
+import { type Ending, revocation, type SessionSource, type SourceParts } from "./session-source.ts";
 import type { Changes, Owner, Snapshot } from "./snapshot.ts";
 import type { TrackedBaseline } from "./tracked-baseline.ts";
-import { update } from "./update.ts";
 
 /** How a request wants its session to be stored. */
 export interface Wanted {
@@ -29,6 +29,10 @@ export interface Wanted {
     | undefined;
   /** Whether the attributes replace whatever is stored, even if none has changed, or the store merges. */
   readonly isWhole?: boolean | undefined;
+  /** Whether the app itself has asked for this save, so that it writes even without changes, unless the store merges. */
+  readonly isAsked?: boolean | undefined;
+  /** Whether the session is still that of its request; see `SessionEngine.revokeOwn`. */
+  readonly mayRestart?: boolean | undefined;
   /** Whether a new session also replaces every other that the source has under its id. */
   readonly replacesAll?: boolean;
   /** Whether the attribute `cookie` is the framework's, and so no value of the app. */
@@ -39,7 +43,6 @@ export interface Wanted {
 
 interface Parts extends SourceParts {
   readonly source: SessionSource;
-  readonly rotations: Rotations;
   readonly cutoff: Cutoff;
   readonly merges: boolean;
   readonly maxLifetime: MaxLifetime | undefined;
@@ -63,7 +66,18 @@ export class SessionWrites {
   }
 
   save(baseline: TrackedBaseline, wanted: Wanted): Promise<unknown> {
-    if (wanted.idleMs <= 0) return this.destroy(baseline.id);
+    const { id, regenerated, revokedWith } = baseline;
+    // A session that has expired before its first save still ends the one that it replaces.
+    if (wanted.idleMs <= 0)
+      return this.destroy(baseline.wasStored ? id : (regenerated?.from ?? id));
+    if (
+      revokedWith &&
+      wanted.mayRestart &&
+      hasValues(revokedWith.changesTo(wanted.attributes), wanted)
+    ) {
+      baseline.revokedWith = undefined;
+      baseline.note("restarted");
+    }
     const write = (isMergeable: boolean) => {
       baseline.snapshot.isMergeable = isMergeable;
       return baseline.wasStored
@@ -74,7 +88,7 @@ export class SessionWrites {
   }
 
   /** Stores an entry of a key-value store. Returns false if it was destroyed, and stays so. */
-  async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
+  async overwrite(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
     const values = storedValuesOf(attributes);
     return this.#noteWrite(id, await this.#client.set(this.#sessions.idOf(id), values, options));
@@ -103,34 +117,24 @@ export class SessionWrites {
   }
 
   /** Returns whether the session was live. */
-  async destroy(id: string): Promise<boolean> {
+  async destroy(id: string, ending: Ending = revocation): Promise<boolean> {
     if (!this.#sessions.canHold(id)) return false;
-    return this.#parts.source.destroy(id);
+    return (await this.#parts.source.destroy(id, ending)).applied;
   }
 
   /** Stores a session that was not loaded, with all its attributes. */
   async #saveNew(baseline: TrackedBaseline, wanted: Wanted): Promise<void> {
-    const { id, regenerated } = baseline;
-    const { attributes, idleMs, owner } = wanted;
+    const [{ regenerated }, { attributes, owner }] = [baseline, wanted];
     baseline.note("creating");
     const changes = { set: attributes, unset: [], owner };
+    const write = () =>
+      regenerated ? this.#succeed(baseline, wanted, regenerated) : this.#create(baseline, wanted);
     try {
-      await this.#send(baseline, wanted, changes, () => this.#create(baseline, wanted));
+      await this.#send(baseline, wanted, changes, write);
     } catch (error) {
       baseline.note("creationFailed");
       throw error;
     }
-    if (regenerated === undefined) return;
-    const { rotations, cutoff } = this.#parts;
-    const { from, loadedStamp, isReturningUser } = regenerated;
-    // Only now is the answer final: a later `logout --all` ends the new session by itself.
-    const [isCutOff] = await Promise.all([
-      loadedStamp !== undefined && cutoff.hasEnded(loadedStamp),
-      rotations.succeed(from, id, idleMs, isReturningUser),
-    ]);
-    if (!isCutOff) return;
-    await this.destroy(id);
-    baseline.noteExists(false);
   }
 
   /** A save with changes replaces the session, unless the app has asked for merging. */
@@ -142,10 +146,11 @@ export class SessionWrites {
     const changes = snapshot.changesTo(given.attributes, given.owner);
     if (owners.areNamed && (given.isWhole || owners.isChanged(snapshot, given.owner)))
       return this.#saveForNewUser(baseline, given, changes);
-    if (!given.isWhole && !hasValues(changes, given)) return this.#patch(baseline, given, changes);
+    const isWhole = given.isWhole || (given.isAsked && !merges);
+    if (!isWhole && !hasValues(changes, given)) return this.#patch(baseline, given, changes);
     const wanted = withOwner(given, snapshot);
     const all = { ...changes, owner: snapshot.isOwnedBy(wanted.owner) ? undefined : wanted.owner };
-    const canMerge = merges && !given.isWhole && snapshot.isMergeable && !snapshot.hasOverflow;
+    const canMerge = merges && !isWhole && snapshot.isMergeable && !snapshot.hasOverflow;
     return canMerge && fitsAttributes([...given.attributes.keys(), ...changes.unset])
       ? this.#patch(baseline, wanted, all)
       : this.#saveWhole(baseline, wanted, all);
@@ -166,20 +171,28 @@ export class SessionWrites {
   #saveForNewUser(baseline: TrackedBaseline, wanted: Wanted, changes: Changes): Promise<void> {
     const [{ id, snapshot }, ownMark] = [baseline, this.#markOf(wanted)];
     const [loadedMark] = snapshot.ownerMarks;
+    const isLogout = wanted.owner === null && this.#parts.owners.isChanged(snapshot, null);
+    let isLive = true;
     const isCrossed = async () => {
-      const stored = await this.#client.get(this.#sessions.idOf(id), forCheck).catch(ignoreOutage);
+      const stored = await this.#client
+        .get(this.#sessions.idOf(id), forCheck)
+        .catch((error) => ignoreOutage(error) ?? null);
+      isLive = stored !== undefined;
       // A later save of this request may have changed the user again.
-      if (stored === undefined || snapshot.ownerMarks[0] !== ownMark) return false;
+      if (!stored || snapshot.ownerMarks[0] !== ownMark) return false;
       const [mark = ownMark] = ownerMarksIn(stored).keys();
       return isMixed(stored) || (mark !== ownMark && mark === (loadedMark ?? mark));
     };
     return this.#send(baseline, wanted, changes, async () => {
-      let isLive = await this.#update(baseline, wanted, ackAll);
+      isLive = await this.#update(baseline, wanted, ackAll);
       for (let left = baseline.isNew ? 0 : limits.userChangeRepeatsMax; left > 0; left--) {
         if (!isLive || !(await isCrossed())) break;
         const latest = { ...wanted, attributes: snapshot.attributes };
         isLive = await this.#update(baseline, latest, ackAll);
       }
+      // A login may have taken the user along to a new id.
+      if (!isLive && isLogout && !baseline.hasSuccessor)
+        await this.destroy(id, { reason: "logout" });
       return isLive;
     });
   }
@@ -194,7 +207,14 @@ export class SessionWrites {
     const [{ id, snapshot }, { idleMs, owner }] = [baseline, wanted];
     const values = this.#wholeValuesOf(baseline, wanted);
     const options = { idleMs, owner: owner ?? undefined, ...ack };
-    const result = await update(this.#client, this.#sessions.idOf(id), values, options, ifMark);
+    if (ack === ackAll) baseline.owesConfirmation = false;
+    const result = await update(
+      this.#client,
+      this.#sessions.idOf(id),
+      values,
+      options,
+      ifMark,
+    ).catch(ignoreConflict);
     if (result === undefined) return true;
     snapshot.isMergeable = true;
     return this.#noteWrite(id, result);
@@ -220,6 +240,7 @@ export class SessionWrites {
     const hasIdleMs =
       idleMs === snapshot.idleMs && snapshot.isMergeable && !this.#parts.maxLifetime;
     const ack = isRenewal(snapshot, changes) ? ackLocal : this.#ack;
+    if (ack === ackAll) baseline.owesConfirmation = false;
     const patched = this.#send(baseline, wanted, changes, async () => {
       // A conflict means that the session has another user now, whose whole save wins.
       const patch = this.#client
@@ -263,12 +284,32 @@ export class SessionWrites {
     }
   }
 
+  /** Creates a session in the place of another, and returns whether `logout --all` has let it. */
+  async #succeed(
+    baseline: TrackedBaseline,
+    wanted: Wanted,
+    { from, loadedStamp, ifMark, isImported, terms }: Regeneration,
+  ): Promise<boolean> {
+    const { needs = "nothing", ifStamp, alias, isEnded, isHeld } = terms;
+    const ack = isHeld && !isEnded ? ackLocal : this.#ack;
+    if (ack === ackAll) baseline.owesConfirmation = false;
+    const options = { idleMs: wanted.idleMs, owner: wanted.owner ?? undefined, ack: ack.ack };
+    const [id, values] = [this.#sessions.idOf(baseline.id), this.#wholeValuesOf(baseline, wanted)];
+    const old = { oldId: this.#sessions.idOf(from), loadedStamp, needs, ifMark, ifStamp, alias };
+    const replacing = replace(this.#client, id, values, options, old);
+    const result = await (needs === "nothing" ? replacing.catch(ignoreConflict) : replacing);
+    // The sidecar has not ended the old id if the app's new id is in use, and never ends an imported key.
+    if (!isEnded && (result === undefined || isImported) && (from !== baseline.id || !result))
+      await this.destroy(from, { reason: "replacement" });
+    return result ? this.#noteWrite(baseline.id, result) : this.#create(baseline, wanted);
+  }
+
   /** Creates a session. An id that the app chose may already exist, and is then overwritten. */
   async #create(baseline: TrackedBaseline, wanted: Wanted): Promise<boolean> {
     const [{ id }, { idleMs, owner }] = [baseline, wanted];
     const options = { idleMs, owner: owner ?? undefined, ...this.#ack };
-    const loadedStamp = this.#parts.cutoff.stampOfRecentLoad(id);
-    if (loadedStamp !== undefined && (await this.#parts.cutoff.hasEnded(loadedStamp))) return false;
+    const isCutOff = this.#parts.cutoff.hasEnded(this.#client, id);
+    if (isCutOff !== undefined && (await isCutOff)) return false;
     const result = await this.#client
       .create(this.#sessions.idOf(id), this.#wholeValuesOf(baseline, wanted), options)
       .catch(ignoreConflict);

@@ -69,12 +69,6 @@ export class Snapshot {
     return valuesOf(new Map([...this.#attributes].filter(([, each]) => each !== unknownValue)));
   }
 
-  /** Returns a snapshot of the same content, which later saves of this one do not change. */
-  copy(): Snapshot {
-    const { attributes, owner, ownerMarks, idleMs, hasOverflow } = this;
-    return new Snapshot({ attributes, owner, ownerMarks, idleMs, hasOverflow });
-  }
-
   has(name: string): boolean {
     return this.#attributes.has(name);
   }

@@ -46,7 +46,7 @@ export interface StoreOptions<Data = unknown> extends ClientOptions, Consistency
   readonly merge?: boolean | undefined;
   /**
    * For this long after a login, a request with the previous id cannot set a cookie, so that it does
-   * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
+   * not replace the login's. It may be up to 30 seconds. 0, the default, turns it off.
    */
   readonly loginGraceMs?: Duration | undefined;
   /**
@@ -82,7 +82,7 @@ export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
 export function readStoreOptions(options: StoreOptions) {
   checkNames(place, options, storeOptionNames);
   const { client, owner, prefix, idleMs, onUnavailable, consistency, merge = false } = options;
-  const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
+  const graceMs = options.loginGraceMs ?? 0;
   const absoluteMs = options.absoluteMs ?? 0;
   // This accepts a client from another copy of this package, but not one of another database.
   if (client && typeof client.patch !== "function") {
@@ -112,7 +112,7 @@ export function readStoreOptions(options: StoreOptions) {
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
     owner,
     merge,
-    loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),
+    loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.loginGraceMsMax }),
   };
 }
 

@@ -9,6 +9,8 @@ const transitions = {
   /** The reply to a write or a check has shown whether the session exists. */
   foundLive: { ended: "stored" },
   foundEnded: { stored: "ended", suspended: "ended", lost: "replaced" },
+  /** The request saves under an id that it has itself destroyed. */
+  restarted: { stored: "absent", ended: "absent", suspended: "absent" },
   suspended: { stored: "suspended", ended: "suspended" },
   resumed: { suspended: "stored" },
   /** The response was withdrawn after a failed save, and its error page must not save again. */
@@ -20,8 +22,11 @@ export class TrackedBaseline implements Baseline {
   readonly id: string;
   readonly snapshot: Snapshot;
   readonly regenerated: Regeneration | undefined;
-  /** Whether this request has asked for a save. */
-  wasSaved = false;
+  /** Whether this request has begun another session in its place. */
+  hasSuccessor = false;
+  owesConfirmation: boolean;
+  /** The values as of this request's `store.destroy` of its own live session; see `SessionEngine.revokeOwn`. */
+  revokedWith: Snapshot | undefined;
   /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
   /** Resolves when the touch that is under way has shown whether the session exists. */
@@ -34,6 +39,7 @@ export class TrackedBaseline implements Baseline {
     this.#state = state;
     this.snapshot = snapshot;
     this.regenerated = regenerated;
+    this.owesConfirmation = regenerated?.terms.isHeld === true;
   }
 
   /** Every baseline is a tracked one, since only the engine makes baselines. */
@@ -70,12 +76,5 @@ export class TrackedBaseline implements Baseline {
 
   noteExists(exists: boolean): void {
     this.note(exists ? "foundLive" : "foundEnded");
-  }
-
-  /** Returns the baseline of this session after it has moved to `id`. */
-  movedTo(id: string): TrackedBaseline {
-    const moved = new TrackedBaseline(id, "stored", this.snapshot.copy());
-    moved.#isNew = this.#isNew;
-    return moved;
   }
 }

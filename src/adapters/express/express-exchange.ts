@@ -1,5 +1,6 @@
 import type { HiddenField } from "../../base/hidden-field.ts";
-import { ownLogouts } from "../connect/own-calls.ts";
+import { logout, ownEndings } from "../connect/own-calls.ts";
+import type { Baseline } from "../engine/baseline.ts";
 import type { Callback } from "../engine/callback.ts";
 import type { Visit } from "../engine/consistency.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -29,6 +30,10 @@ export class ExpressExchange {
   /** The id and cookie that the request began with, since `destroy` removes its session. */
   #first: { readonly id: string | undefined; readonly cookie: object | undefined } | undefined;
   #isChanged = false;
+  /** The baseline of the last session that the request has regenerated. */
+  #regenerated: Baseline | undefined;
+  /** Set during the synchronous part of a save that the app has not asked for. */
+  isSavingByItself = false;
 
   constructor(parts: StoreParts, request: SessionRequest, response: HttpResponse, visit?: Visit) {
     this.#parts = parts;
@@ -42,6 +47,7 @@ export class ExpressExchange {
   attach(open: OpenSession | undefined): void {
     const { request, response } = this;
     if (!response.headersSent) this.open = open;
+    if (open?.baseline.regenerated) this.#regenerated = open.baseline;
     // A save before the end cannot know yet whether the response will repeat the cookie.
     if (open?.baseline.wasStored) open.repeatsCookie = !response.headersSent;
     if (this.#first !== undefined) return;
@@ -59,23 +65,30 @@ export class ExpressExchange {
       }
     });
     replace(response, "end", (...given) => {
-      this.conclude();
+      this.noteEnd();
       const { session, sessionID: id = "" } = request;
-      if (!session && !ownLogouts.has(id)) {
+      if (!session && !ownEndings.has(id)) {
         // With `unset: "destroy"`, express-session logs out before the response finishes.
-        ownLogouts.set(id, true);
-        response.once?.("finish", () => ownLogouts.delete(id));
+        ownEndings.set(id, logout);
+        response.once?.("finish", () => ownEndings.delete(id));
       }
-      return end.apply(response, given);
+      return this.#byItself(() => end.apply(response, given));
     });
   }
 
-  /** Only the end of the response shows whether the app has regenerated the session to log out. */
-  conclude(): void {
-    const [{ session }, open] = [this.request, this.#current()];
-    if (!session || open === undefined) return;
-    open.repeatsCookie = false;
-    this.#parts.engine.conclude(open.baseline, session)?.catch(() => {});
+  /** From the end on, `checkCookie` or the save itself tells whether the session has ended. */
+  noteEnd(): void {
+    const open = this.#current();
+    if (open !== undefined) open.repeatsCookie = false;
+  }
+
+  get owesConfirmation(): boolean {
+    return this.#regenerated?.owesConfirmation === true;
+  }
+
+  /** Waits for the other nodes to have the end of a regenerated id, unless a save does that. */
+  confirm(): Promise<unknown> | undefined {
+    return this.#regenerated && this.#parts.engine.confirm(this.#regenerated);
   }
 
   /** Whether the next bytes must wait for a save. A draft also waits to get its cookies right. */
@@ -97,7 +110,7 @@ export class ExpressExchange {
 
   save(callback: Callback): void {
     const { session, sessionID: id = "" } = this.request;
-    if (this.open && session) this.#parts.store.set(id, session, callback);
+    if (this.open && session) this.#byItself(() => this.#parts.store.set(id, session, callback));
     else callback();
   }
 
@@ -133,6 +146,16 @@ export class ExpressExchange {
     const expires = companion.value === "" ? new Date(0) : null;
     const cookie = new Cookie({ ...data, httpOnly: true, expires, originalMaxAge: null });
     response.appendHeader("Set-Cookie", cookie.serialize(companion.name, companion.value));
+  }
+
+  #byItself(save: () => unknown): unknown {
+    const before = this.isSavingByItself;
+    this.isSavingByItself = true;
+    try {
+      return save();
+    } finally {
+      this.isSavingByItself = before;
+    }
   }
 
   #outdatedId(): string | undefined {

@@ -7,6 +7,7 @@ export interface SessionRequest {
   /** Express sets these two; Connect and `node:http` do not. */
   readonly res?: object | undefined;
   readonly next?: ((error?: unknown) => void) | undefined;
+  readonly upgrade?: boolean | undefined;
   sessionID?: string;
   session?: { readonly cookie?: object } | null;
 }

@@ -11,6 +11,7 @@ import type { Baseline } from "../engine/baseline.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
 import { limits } from "../limits.ts";
 import { Session } from "./express-base.ts";
+import type { SessionRequest } from "./express-requests.ts";
 
 /** Reserves only `__proto__`, which not even a plain object can hold. */
 const plainLike = reserving(null, "__proto__");
@@ -23,6 +24,8 @@ export class OpenSession {
   lastSave: Promise<void> | "failed" | undefined;
   /** Whether the response may still resend the cookie, so that a save must check if the session has ended. */
   repeatsCookie = false;
+  /** The request that has got the session. */
+  request: SessionRequest | undefined;
   readonly #expires: unknown;
 
   constructor(baseline: Baseline, loaded?: StoredSession) {
@@ -42,11 +45,12 @@ export class ExpressSessions extends ConnectSessions {
     super(engine, plainLike);
   }
 
-  /** Saves the session, and keeps `lastSave` up to date. */
-  set(open: OpenSession, session: object): Promise<void> {
+  /** Saves the session, and keeps `lastSave` up to date. `isAsked` says that the app has called `save`. */
+  set(open: OpenSession, session: object, isAsked: boolean): Promise<void> {
+    const [{ repeatsCookie }, mayRestart] = [open, open.request?.session === session];
     const saving = isPoll(open, session)
-      ? this.#saveWithoutRenewal(open, session)
-      : this.save(open.baseline, session, { repeatsCookie: open.repeatsCookie });
+      ? this.#saveWithoutRenewal(open, session, isAsked)
+      : this.save(open.baseline, session, { isAsked, mayRestart, repeatsCookie });
     const note = (state?: "failed") => {
       if (open.lastSave === saving) open.lastSave = state;
     };
@@ -101,7 +105,7 @@ export class ExpressSessions extends ConnectSessions {
    * expiry is stored as a fixed end until a request renews it. The expiry is reloaded first, since
    * the user may have been active during a long poll.
    */
-  async #saveWithoutRenewal(open: OpenSession, session: object): Promise<void> {
+  async #saveWithoutRenewal(open: OpenSession, session: object, isAsked = false): Promise<void> {
     const [{ engine }, { baseline, cookieEndMs = 0 }] = [this, open];
     const { idleMs = engine.idleMs, loadedAtMs } = baseline.snapshot;
     const loaded = await this.load(baseline.id, undefined);
@@ -113,8 +117,8 @@ export class ExpressSessions extends ConnectSessions {
     const attributes = this.attributesOf(session);
     attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
     const owner = engine.owners.toSave(baseline.snapshot, session);
-    const { repeatsCookie } = open;
-    await engine.save(baseline, { attributes, idleMs, owner, repeatsCookie, holdsCookie: true });
+    const [{ repeatsCookie }, holdsCookie] = [open, true as const];
+    await engine.save(baseline, { attributes, idleMs, owner, isAsked, repeatsCookie, holdsCookie });
   }
 }
 

@@ -77,7 +77,13 @@ export class HeldResponse {
     if (this.#writes++ === 0) setTimeout(() => this.#endSecond(), 1_000).unref();
     if (this.#writes <= limits.streamChecksPerSecondMax && this.#exchange.isDue("write"))
       this.#save();
+    this.#confirmRegeneration();
     this.#waitForUnconfirmed();
+  }
+
+  #confirmRegeneration(): void {
+    const confirmed = this.#exchange.confirm();
+    if (confirmed !== undefined) settle(confirmed, this.#dependOn());
   }
 
   /** Looks for changes if a write has skipped that, since the stream may not write again. */
@@ -90,7 +96,7 @@ export class HeldResponse {
   #end(end: () => unknown): unknown {
     const [response, exchange, outer] = [this.#response, this.#exchange, HeldResponse.#ending];
     const isDraft = this.#draft !== undefined && !response.headersSent;
-    exchange.conclude();
+    exchange.noteEnd();
     const isDue = exchange.isDue(isDraft ? "draft" : "end");
     const last = exchange.open?.lastSave;
     this.#isEnded = true;
@@ -103,7 +109,7 @@ export class HeldResponse {
       settle(last, (error) => process.nextTick(saved, error));
     }
     this.#waitForUnconfirmed();
-    const done = isDue ? this.wait() : undefined;
+    const done = isDue || exchange.owesConfirmation ? this.wait() : undefined;
     // Once the client has left, nothing can be sent too early.
     const mustWait = this.#waits > 0 && !response.destroyed;
     if (mustWait && (isDraft || !canHoldSocket(response))) this.#draft?.record();
@@ -118,6 +124,7 @@ export class HeldResponse {
               return this.#dependOn(callback);
             });
       if (this.#owesSave) this.#save();
+      this.#confirmRegeneration();
       this.#waitForUnconfirmed();
       return result;
     } catch (error) {

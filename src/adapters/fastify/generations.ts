@@ -2,7 +2,8 @@
  * Since 11.2, `@fastify/session` keeps a regenerated session under its first id, and detects old
  * cookies by a generation stored in the session. That is safe only in a store that never merges:
  * after a partition, a write for one generation would end up in another. So this store gives each
- * generation its own record, under its `sessionId`, as for all other frameworks.
+ * generation its own record, under its `sessionId`, as for all other frameworks. store-ids.ts keeps the
+ * first id usable.
  *
  * The plugin has no interface for that. If a later version lacks the private fields that `moveTo`
  * sets, the store keeps all generations in one record, and replaces it as a whole.
@@ -32,11 +33,13 @@ export function moveTo(session: object, id: string): void {
   Reflect.set(session, fields.cookie, signer.sign(`@fastify/session:v1.${ids}`));
 }
 
-/** Before 11.2, the plugin does not pass on the session that it regenerates. The request still has that. */
-export function replacedBy(session: object): object {
-  const symbols = Object.getOwnPropertySymbols(session);
-  const request = symbols.find(({ description }) => description === "request");
-  return Object(request && Reflect.get(session, request)?.session);
+/** The plugin does not pass the request to its store. During `regenerate`, the request still has the old session. */
+export function requestOf(session: object): {
+  session?: object | null;
+  raw?: { upgrade?: boolean };
+} {
+  const { request } = symbolsOf(session);
+  return Object(request && Reflect.get(session, request));
 }
 
 /** The error by which the plugin learns that a session is gone, or has another generation. */
@@ -46,9 +49,20 @@ export function sessionGone(): Error {
 }
 
 function fieldsOf(session: object): Record<"storeId" | "cookie" | "signer", symbol> | undefined {
-  const symbols = Object.getOwnPropertySymbols(session);
-  const [storeId, cookie, signer] = ["sessionStoreId", "encryptedSessionId", "cookieSignerKey"].map(
-    (name) => symbols.find(({ description }) => description === name),
-  );
+  const {
+    sessionStoreId: storeId,
+    encryptedSessionId: cookie,
+    cookieSignerKey: signer,
+  } = symbolsOf(session);
   return storeId && cookie && signer && { storeId, cookie, signer };
+}
+
+type Symbols = Partial<Record<string, symbol>>;
+const symbolsByClass = new WeakMap<object, Symbols>();
+
+/** The keys of the plugin's private fields, by their description. All objects of a class have the same. */
+function symbolsOf(session: object): Symbols {
+  return symbolsByClass.getOrInsertComputed(Object(Object.getPrototypeOf(session)), () =>
+    Object.fromEntries(Object.getOwnPropertySymbols(session).map((key) => [key.description, key])),
+  );
 }

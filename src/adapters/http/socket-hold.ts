@@ -50,6 +50,16 @@ export function sendAfter(
   } else settle(writes, () => send());
 }
 
+/** Call this from `writeHead`. It holds the output until `write` is done, and withholds all but an error page if that fails. */
+export function holdFor(response: HttpResponse, write: Promise<unknown> | undefined): void {
+  if (write === undefined) return;
+  const release = holdSocket(response, () => response.writableEnded);
+  settle(write, (error) => {
+    if (error && response.statusCode < 400) abortResponse(response);
+    release();
+  });
+}
+
 /** Closes the connection without sending what is held. */
 export function abortResponse(response: HttpResponse): void {
   const socket = outletOf(response);

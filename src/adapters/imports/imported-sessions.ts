@@ -7,9 +7,9 @@ import {
 } from "../../base/import-marks.ts";
 import { adoptedName, storeMarkName, stringName } from "../../base/stored-names.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
+import { ignoreConflict } from "../../client/ignored-errors.ts";
 import { countOption } from "../../client/option-values.ts";
 import { ackAll, ackLocal } from "../engine/acks.ts";
-import { ignoreConflict } from "../engine/ignored-errors.ts";
 import type { Namespace } from "../engine/namespace.ts";
 import type { Owners } from "../engine/owners.ts";
 import type { SourceParts } from "../engine/session-source.ts";
@@ -93,10 +93,12 @@ export class ImportedSessions {
     this.#needsNoMark = this.#isInPlace && Number(options.importedDatabase ?? -1) === 0;
   }
 
-  /** Reads a session with `read`, and adopts it first if only the import has it. */
-  async load(id: string, read: ReadOwnId): Promise<Session | undefined> {
-    const stored = await read();
-    // Nearly every read ends here, without a further question to the sidecar.
+  /** Adopts a session if only the import has it. `stored` is what `read` has just returned. */
+  async load(
+    id: string,
+    stored: Session | undefined,
+    read: ReadOwnId,
+  ): Promise<Session | undefined> {
     if (stored !== undefined && !(stringName in stored.attributes)) return stored;
     // The store has adopted the string, or saved beside it. So the eviction of the import's mark logs nobody out.
     if (stored?.attributes[storeMarkName] === this.#sessions.prefix) return decoded(stored);
@@ -124,7 +126,7 @@ export class ImportedSessions {
       .patch(this.#sessions.idOf(id), adoption)
       .catch(ignoreConflict);
     // Another request has written to the session since the first read.
-    if (patched === undefined) return this.load(id, read);
+    if (patched === undefined) return this.load(id, await read(), read);
     return readDecoded(read);
   }
 
@@ -204,7 +206,10 @@ export class ImportedSessions {
     const found = await this.#findImport();
     if (found === undefined) return;
     // The session that is to stay needs the id by which `destroyAll` spares it.
-    if (spared) await this.load(spared, () => this.#sessions.read(this.#sessions.idOf(spared)));
+    if (spared) {
+      const read = () => this.#sessions.read(this.#sessions.idOf(spared));
+      await this.load(spared, await read(), read);
+    }
     if (this.#assignment?.version !== found.version) {
       const assigned = this.#assignOwners(found.prefix);
       this.#assignment = { version: found.version, assigned };

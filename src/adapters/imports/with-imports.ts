@@ -1,8 +1,15 @@
+import { stringName } from "../../base/stored-names.ts";
 import type { DestroyAllResult, Session } from "../../client/connect.ts";
+import { ignoreOutage } from "../../client/ignored-errors.ts";
+import { type Ended, type Found, isSession, plainMiss } from "../../client/store-calls.ts";
 import type { Visit } from "../engine/consistency.ts";
-import { ignoreOutage } from "../engine/ignored-errors.ts";
 import type { OwnedSessions } from "../engine/namespace.ts";
-import type { PlannedSave, SessionSource, SourceWrapper } from "../engine/session-source.ts";
+import type {
+  Ending,
+  PlannedSave,
+  SessionSource,
+  SourceWrapper,
+} from "../engine/session-source.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { decoded, ImportedSessions, isImported } from "./imported-sessions.ts";
 
@@ -27,8 +34,13 @@ class SourceWithImports implements SessionSource {
     return this.#own.peek(id);
   }
 
-  load(id: string, visit: Visit | undefined): Promise<Session | undefined> {
-    return this.#imported.load(id, () => this.#own.load(id, visit));
+  async load(id: string, visit: Visit | undefined, renews: boolean): Promise<Found> {
+    const found = await this.#own.load(id, visit, renews);
+    // Nearly every read ends here, without a further question to the sidecar.
+    if (isSession(found) ? !(stringName in found.attributes) : !found.mayBeImported) return found;
+    const read = async () => sessionIn(await this.#own.load(id, visit, renews));
+    const adopted = await this.#imported.load(id, sessionIn(found), read);
+    return adopted ?? (isSession(found) ? plainMiss : found);
   }
 
   isMergeable(loaded: Session): boolean {
@@ -51,18 +63,19 @@ class SourceWithImports implements SessionSource {
     return write(!(await this.#imported.isStillString(id)));
   }
 
-  async destroy(id: string): Promise<boolean> {
-    const ending = { id, isReused: false };
-    this.#endings.add(ending);
+  async destroy(id: string, ending: Ending): Promise<Ended> {
+    const underWay = { id, isReused: false };
+    this.#endings.add(underWay);
     try {
-      const wasLive = await this.#own.destroy(id);
+      const ended = await this.#own.destroy(id, ending);
+      if (!ended.mayBeImported) return ended;
       const destroying = this.#imported.destroyKey(id);
-      const wasImported = await (wasLive ? destroying.catch(ignoreOutage) : destroying);
+      const wasImported = await (ended.applied ? destroying.catch(ignoreOutage) : destroying);
       // Another request may have renamed the imported key after the first destroy.
-      if (wasImported !== undefined && !ending.isReused) await this.#own.destroy(id);
-      return wasLive || wasImported === true;
+      if (wasImported !== undefined && !underWay.isReused) await this.#own.destroy(id, ending);
+      return wasImported ? { ...ended, applied: true } : ended;
     } finally {
-      this.#endings.delete(ending);
+      this.#endings.delete(underWay);
     }
   }
 
@@ -98,4 +111,8 @@ class SourceWithImports implements SessionSource {
     await this.#imported.clear();
     await this.#own.clear();
   }
+}
+
+function sessionIn(found: Found): Session | undefined {
+  return isSession(found) ? found : undefined;
 }

@@ -31,7 +31,7 @@ export class Inheritance {
   /** `owner` is the user that the loaded values name. */
   constructor(baseline?: Baseline, lastOwner?: string, owner?: Owner) {
     this.#loadedId = baseline?.id;
-    this.#loaded = baseline?.snapshot.copy() ?? new Snapshot();
+    this.#loaded = new Snapshot(baseline && { attributes: baseline.snapshot.attributes });
     this.lastOwner = lastOwner;
     if (owner || !baseline?.snapshot.has(formerOwnerName)) return;
     this.#former = String(baseline.snapshot.attributes.get(formerOwnerName));
@@ -120,7 +120,7 @@ function guestNamesIn({ id, snapshot: { attributes } }: Baseline, former: string
 }
 
 /** `scope` ties a guest's digest to one id and one logout, so that a stale one matches nothing. */
-export function valueDigestOf(name: string, attribute: Attribute, scope = ""): string {
+function valueDigestOf(name: string, attribute: Attribute, scope: string): string {
   return digestOf(scope + JSON.stringify(name) + JSON.stringify(attribute));
 }
 

@@ -69,7 +69,6 @@ export async function destroyLogin(
   const [{ prefix }, wanted] = [engine.sessions, new Set([handles].flat())];
   const ids = [...new Set(sessions.map(({ id }) => id))].filter((id) => wanted.has(handleOf(id)));
   if (ids.length === 0) return { count: 0, complete };
-  // A logout would also end the twin of a double click, which may be the caller's own session.
   const destroy = (id: string) =>
     id.startsWith(prefix)
       ? engine.destroy(id.slice(prefix.length))

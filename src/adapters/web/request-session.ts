@@ -13,6 +13,7 @@ import {
 } from "../../base/stored-names.ts";
 import type { Session } from "../../client/connect.ts";
 import { invalid } from "../../client/errors.ts";
+import { ignoreConflict, ignoreOutage, ignoreTooLarge } from "../../client/ignored-errors.ts";
 import {
   type Attribute,
   attributeOf,
@@ -24,7 +25,6 @@ import type { Baseline } from "../engine/baseline.ts";
 import { tagOf } from "../engine/digests.ts";
 import { asDuration, durationMsMax } from "../engine/durations.ts";
 import { endOf } from "../engine/fixed-end.ts";
-import { ignoreTooLarge } from "../engine/ignored-errors.ts";
 import type { OwnerId } from "../engine/owner-id.ts";
 import { isNeedlessRenewal } from "../engine/renewal.ts";
 import type { SessionEngine } from "../engine/session-engine.ts";
@@ -32,7 +32,6 @@ import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import { type Owner, unknownOwner } from "../engine/snapshot.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
-import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
 import { formerOwnerOf, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
@@ -102,8 +101,11 @@ export class RequestSessions {
   readonly engine: SessionEngine;
   /** The `idleMs` option, if the app has set it. */
   readonly idleMsMax: number;
+  readonly #keptPastEndMs: number;
 
-  constructor(engine: SessionEngine, options: RequestSessionOptions<never>) {
+  /** A record that a request loads shortly before its fixed end is kept for `keptPastEndMs`, so that the request can resume it. */
+  constructor(engine: SessionEngine, options: RequestSessionOptions<never>, keptPastEndMs = 0) {
+    this.#keptPastEndMs = keptPastEndMs;
     this.engine = engine;
     this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
@@ -117,7 +119,7 @@ export class RequestSessions {
       .slice(0, limits.cookiesMax);
     let found: Opened = { named };
     for (const id of named) {
-      const loaded = await engine.loadNamed(id, undefined);
+      const loaded = await engine.load(id, undefined, true);
       if (loaded === "lost")
         return new RequestSession(this, { named, baseline: engine.emptyBaseline(id, "lost") });
       if (loaded === "replaced") found = { named, baseline: engine.emptyBaseline(id, "replaced") };
@@ -142,7 +144,9 @@ export class RequestSessions {
         ? (lastOwnerOf(loaded, owner) ?? (hasLoginMark ? unknownOwner : undefined))
         : formerOwnerOf(loaded);
       const hasHadLogin = hasLoginMark || loaded.owner !== undefined;
-      await this.#renew(baseline, data, Math.max(1, idleMs));
+      const leftMs = (lifetime.endMs ?? Number.POSITIVE_INFINITY) - Date.now();
+      const isKept = leftMs <= Math.min(idleMs, this.#keptPastEndMs);
+      await this.#renew(baseline, data, Math.max(1, idleMs + (isKept ? this.#keptPastEndMs : 0)));
       return new RequestSession(this, {
         named,
         baseline,
@@ -186,11 +190,12 @@ interface Opened {
   readonly hasHadLogin?: boolean;
 }
 
-/** A login that has found its session gone, because a logout or another login came first. */
-interface LateLogin {
-  readonly id: string;
-  /** The values that the request had loaded, if they were a guest's. */
-  readonly loaded: Data | undefined;
+/** A new id that the next save starts. */
+interface Renewal {
+  readonly old: Baseline;
+  readonly newId: string;
+  /** Whether the values that the request has loaded are a guest's. */
+  readonly wasGuest: boolean;
   /** Whether the app has called it a further step of the session's login. */
   readonly isFurtherStep: boolean;
 }
@@ -200,7 +205,9 @@ export class RequestSession {
   readonly data: Data;
   readonly #sessions: RequestSessions;
   #inheritance: Inheritance;
-  #late: LateLogin | undefined;
+  #renewal: Renewal | undefined;
+  /** Settles when the save that starts a new id has finished. */
+  #renewing: Promise<unknown> | undefined;
   /** What a store without `owner` knows of the session. Of an older session it may know neither. */
   #isGuest: boolean;
   #hasHadLogin: boolean;
@@ -235,9 +242,25 @@ export class RequestSession {
     return this.#baseline?.wasStored ? this.#baseline.id : undefined;
   }
 
-  /** Whether this request created the session, and not as the successor of another one. */
-  get isNew(): boolean {
-    return this.#baseline?.isNew === true && this.#baseline.regenerated === undefined;
+  /** Whether the session has a new id that no save has started yet. */
+  get awaitsNewId(): boolean {
+    return this.#renewal !== undefined && this.#renewing === undefined;
+  }
+
+  /** Whether the save of that id has failed. The app has had the error, so only it may try again. */
+  get hasFailedLogin(): boolean {
+    return this.awaitsNewId && this.#baseline !== undefined;
+  }
+
+  /** Updates `hasEnded`. A read of a new session would make a crawler count as a returning user. */
+  async checkEnded(): Promise<void> {
+    if (this.#baseline?.isNew === false)
+      await this.#sessions.engine.checkEnded(this.#baseline).catch(ignoreOutage);
+  }
+
+  /** Whether a write or a check has found that the session has ended. */
+  get hasEnded(): boolean {
+    return this.#baseline?.isOutdated === true;
   }
 
   get lifetime(): Lifetime {
@@ -279,29 +302,45 @@ export class RequestSession {
 
   /**
    * Stores this request's changes, unless the session was destroyed. Returns whether it had any.
+   * With `isUrgent`, a new id starts with one request, even if that overwrites a parallel save.
    */
-  async save(): Promise<boolean> {
+  async save(isUrgent = false): Promise<boolean> {
+    while (this.#renewing !== undefined) await this.#renewing;
     const { engine } = this.#sessions;
-    if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
-    this.#baseline ??= engine.emptyBaseline(randomId(), "absent");
-    const baseline = this.#baseline;
-    // An owner that another store has named is not the user of a later login.
-    const owner = this.#isHandedOver ? null : engine.owners.toSave(baseline.snapshot, this.data);
-    const user = engine.owners.of(this.data);
-    const isWhole = this.#inheritance.handOver(this.data, user) || this.#isHandedOver;
+    if (this.#renewal === undefined) {
+      this.#baseline ??= engine.emptyBaseline(randomId(), "absent");
+      return this.#write(this.#baseline, this.#baseline);
+    }
+    const renewing = this.#renew(this.#renewal, engine.merges && !isUrgent);
+    const finish = () => (this.#renewing = undefined);
+    this.#renewing = renewing.then(finish, finish);
+    await renewing;
+    return true;
+  }
+
+  /** `loaded` is the baseline that the values stem from. `parallel` has changes that `data` lacks. */
+  async #write(baseline: Baseline, loaded: Baseline, parallel?: Data): Promise<boolean> {
+    const { engine } = this.#sessions;
+    const { owners } = engine;
+    // An owner that another store has named stays, but is not the user of a later login.
+    const named =
+      loaded === baseline || owners.areNamed ? undefined : loaded.snapshot.owner || null;
+    const owner = this.#isHandedOver ? null : (named ?? owners.toSave(loaded.snapshot, this.data));
+    const user = owners.of(this.data);
+    const isWhole = this.#inheritance.handOver(this.data, user);
     const attributes = withLifetime(
-      attributesOf(this.data, reserved),
+      attributesOf(parallel ? { ...this.data, ...parallel } : this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
       baseline.id,
     );
-    if (this.#isGuest && !engine.owners.areNamed && !baseline.isUnsaved)
+    if (this.#isGuest && !owners.areNamed && !baseline.isUnsaved)
       attributes.set(guestName, tagOf(baseline.id));
     const { set, unset } = baseline.snapshot.changesTo(attributes);
     const isChanged = set.size > 0 || unset.some((name) => !(name in reserved));
     // Adding this mark must not turn a mere renewal into a write.
     const isMarked =
       isChanged || [loginName, formerOwnerName].some((name) => baseline.snapshot.has(name));
-    if (this.#hasHadLogin && isMarked && !engine.owners.areNamed && !baseline.isUnsaved)
+    if (this.#hasHadLogin && isMarked && !owners.areNamed && !baseline.isUnsaved)
       attributes.set(loginName, "");
     const [idleMs, inheritance] = [this.#idleMs, (owner ?? user) ? undefined : this.#inheritance];
     await engine.save(baseline, { attributes, idleMs, owner, inheritance, isWhole });
@@ -310,104 +349,116 @@ export class RequestSession {
   }
 
   /**
-   * Moves the session to a new id, for a login or a further step of one. Without `owner`, a second login
-   * may be anybody's, so it keeps only the values that this request has assigned. So does a call that a
-   * logout or another login has overtaken, so that an old cookie cannot carry its user into a new session.
+   * Gives the session a new id, for a login or a further step of one. The next save starts it. Without
+   * `owner`, a second login may be anybody's, so it keeps only the values that this request has assigned.
    */
   async regenerate(isFurtherStep: boolean): Promise<void> {
+    while (this.#renewing !== undefined) await this.#renewing;
     const { engine } = this.#sessions;
-    const { owners } = engine;
-    const [sent = "", newId] = [this.#named[0], randomId()];
-    const old = this.#baseline ?? engine.emptyBaseline(sent, "absent");
-    const wasGuest = owners.areNamed ? this.lastOwner === undefined : this.#isGuest;
-    const isGuest = (stored: Session) =>
-      owners.areNamed &&
-      wasGuest &&
-      lastOwnerOf(stored, owners.of(withAttributes(stored.attributes, reserved).session)) ===
-        undefined;
-    const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
-    const moved = old.wasStored && (await engine.move(old, newId, digests));
+    const { areNamed } = engine.owners;
+    const wasGuest = areNamed ? this.lastOwner === undefined : this.#isGuest;
+    const old = this.#baseline ?? engine.emptyBaseline(this.#named[0] ?? "", "absent");
+    const earlier = this.#renewal ?? { old, wasGuest, isFurtherStep };
+    const isFurther = isFurtherStep && earlier.isFurtherStep;
+    this.#renewal = { ...earlier, newId: randomId(), isFurtherStep: isFurther };
+    this.#baseline = undefined;
     [this.#isGuest, this.#hasHadLogin] = [false, true];
-    if (moved) {
-      this.#named = this.#named.filter((id) => id !== old.id);
-      const { stored, baseline } = moved;
-      this.#baseline = baseline;
-      if (owners.areNamed) {
-        this.#inheritance.lastOwner = lastOwnerOf(stored, undefined) ?? this.lastOwner;
-        if (engine.merges && isGuest(stored)) this.#mergeParallelSaves(old, stored);
-        return;
-      }
-      // A user whom another store has noted may not be the user of this login.
-      this.#inheritance.lastOwner = undefined;
-      if (!wasGuest && !isFurtherStep) {
-        this.#inheritance.strip(this.data);
-        this.#isHandedOver = true;
-      }
+    if (areNamed) {
+      // The session that this step belongs to is gone, so the step's values are no guest's.
+      if (isFurtherStep && !earlier.old.wasStored && earlier.old.id !== "")
+        this.#inheritance.lastOwner ??= unknownOwner;
       return;
     }
-    const late = this.#late;
-    await this.#end((id) => engine.destroy(id));
-    const loaded = this.#inheritance.strip(this.data);
-    this.#inheritance = new Inheritance();
-    if (old.id === "") return;
-    const first = { id: old.id, loaded: old.wasStored && wasGuest ? loaded : undefined };
-    this.#late = { ...(late ?? first), isFurtherStep };
-    this.#named = [this.#late.id];
-    this.#baseline = engine.successorOf(old, newId);
+    // A user whom another store has noted may not be the user of this login.
+    this.#inheritance.lastOwner = undefined;
+    if (wasGuest || isFurtherStep) return;
+    this.#inheritance.strip(this.data);
+    this.#isHandedOver = true;
   }
 
-  /** A change of the user is saved whole, so it must hold what the guest's parallel requests have saved. */
-  #mergeParallelSaves({ snapshot }: Baseline, stored: Session): void {
+  /**
+   * Starts the new id with the values of the old one. If a logout or another user's login has come first,
+   * a login keeps only what this request has assigned, and a further step stores nothing. So an old cookie
+   * cannot carry its user into a new session.
+   */
+  async #renew(renewal: Renewal, merges: boolean): Promise<void> {
+    const [{ engine }, { old, newId, isFurtherStep }] = [this.#sessions, renewal];
+    if (!old.wasStored || !(await this.#carryOver(renewal, merges))) {
+      this.#inheritance.strip(this.data);
+      const isRefused = isFurtherStep && (old.wasStored || old.isOutdated);
+      this.#baseline = isRefused
+        ? engine.emptyBaseline(old.id, "replaced")
+        : engine.successorOf(old, newId, {});
+      if (!isRefused) await this.#write(this.#baseline, this.#baseline);
+    }
+    this.#renewal = undefined;
+    if (!this.isUnsaved) this.#named = this.#named.filter((id) => id !== old.id);
+  }
+
+  /** Returns false if the old session's values may not pass. With `merges`, it takes in what parallel requests have saved. */
+  async #carryOver({ old, newId, wasGuest }: Renewal, merges: boolean): Promise<boolean> {
+    const [{ engine }, { lastOwner }] = [this.#sessions, this];
+    const user = engine.owners.of(this.data);
+    const keepsValues = !this.#isHandedOver && (!user || (lastOwner ?? user) === user);
+    let ifStamp = merges && keepsValues ? old.snapshot.loadedStamp : undefined;
+    let parallel: Data | undefined;
+    for (let left = limits.loginMergesMax; ; left--) {
+      const terms = { needs: wasGuest ? "noLogout" : "user", ifStamp } as const;
+      this.#baseline = engine.successorOf(old, newId, terms);
+      const result = await this.#write(this.#baseline, old, parallel).catch(ignoreConflict);
+      if (result !== undefined) break;
+      if (ifStamp === undefined) return false;
+      const stored = await engine.load(old.id, undefined);
+      // If the session is gone or has had another user, the next attempt is judged without the stamp.
+      const isSame = typeof stored === "object" && this.#lastOwnerIn(stored) === lastOwner;
+      ifStamp = isSame && left > 0 && stored.stamp !== ifStamp ? stored.stamp : undefined;
+      if (isSame) parallel = this.#changesSince(old, stored);
+    }
+    for (const [name, value] of Object.entries(parallel ?? {})) {
+      if (value === undefined) delete this.data[name];
+      else assign(this.data, name, value);
+    }
+    return true;
+  }
+
+  #lastOwnerIn(stored: Session): string | undefined {
+    const { owners } = this.#sessions.engine;
+    const { session: values } = withAttributes(stored.attributes, reserved);
+    return owners.areNamed ? lastOwnerOf(stored, owners.of(values)) : undefined;
+  }
+
+  /** The values that others have saved and this request has left alone. Undefined stands for a removed one. */
+  #changesSince({ snapshot }: Baseline, stored: Session): Data {
     const { session: values, attributes } = withAttributes(stored.attributes, reserved);
     const { set, unset } = snapshot.changesTo(attributes);
-    for (const name of [...set.keys(), ...unset]) {
-      if (name in reserved || !this.#inheritance.isAsLoaded(this.data, name)) continue;
-      if (set.has(name)) assign(this.data, name, values[name]);
-      else delete this.data[name];
-    }
+    const names = [...set.keys(), ...unset].filter(
+      (name) => !(name in reserved) && this.#inheritance.isAsLoaded(this.data, name),
+    );
+    return Object.fromEntries(
+      names.map((name) => [name, set.has(name) ? values[name] : undefined]),
+    );
   }
 
-  /** Ends the session. A later save starts a new one. */
+  /** Ends the session, and a login that has just replaced its id. A later save starts a new one. */
   async destroy(): Promise<void> {
-    await this.#end((id) => this.#sessions.engine.logOut(id));
+    while (this.#renewing !== undefined) await this.#renewing;
+    const { engine } = this.#sessions;
+    const own = this.#renewal?.old ?? this.#baseline;
+    const ownId = own?.wasStored ? own.id : undefined;
+    const end = (id: string) => engine.destroy(id, id === ownId ? { reason: "logout" } : undefined);
+    await Promise.all([...new Set([...this.#named, ownId ?? []].flat())].map(end));
+    this.#named = [];
+    this.#baseline = undefined;
+    this.#renewal = undefined;
+    this.#isHandedOver = false;
     this.#inheritance = new Inheritance();
+    this.live({});
   }
 
   /** Removes all values after `destroy`, so that the new session is a guest's. */
   empty(): void {
     for (const name of Object.keys(this.data)) delete this.data[name];
     [this.#isGuest, this.#hasHadLogin] = [true, false];
-  }
-
-  async #end(end: (id: string) => Promise<unknown>): Promise<void> {
-    await Promise.all([...new Set([...this.#named, this.id ?? []].flat())].map(end));
-    this.#named = [];
-    this.#baseline = undefined;
-    this.#late = undefined;
-    this.live({});
-  }
-
-  /**
-   * Returns whether a late login may store its session yet. It must not if it lacks a user, and its
-   * cookie would replace that of a login with a user. Without `owner`, only a further step surely does.
-   */
-  async #admit({ id, loaded, isFurtherStep }: LateLogin): Promise<boolean> {
-    const { engine } = this.#sessions;
-    const isWaiting = loaded === undefined && Boolean(engine.owners.of(this.data));
-    const graceOf = () => engine.graceOf(id);
-    const grace = await (isWaiting ? afterFirstLogin(graceOf) : graceOf());
-    if (typeof grace === "string") return true;
-    const owner = engine.owners.of(this.data);
-    const isEmpty = Object.keys(this.data).length === 0;
-    if (!owner && engine.owners.areNamed)
-      return !isEmpty && grace.heirs.every((heir) => heir.owner === undefined);
-    if (!owner && (isEmpty || isFurtherStep)) return false;
-    this.#late = undefined;
-    const guestValues = owner ? guestValuesFor(owner, grace, loaded) : (loaded ?? {});
-    for (const [name, value] of Object.entries(guestValues)) {
-      if (!Object.hasOwn(this.data, name) && !(name in reserved)) assign(this.data, name, value);
-    }
-    return true;
   }
 }
 

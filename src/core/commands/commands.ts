@@ -21,6 +21,24 @@ export interface Update {
   readonly ifMark: string | undefined;
 }
 
+/**
+ * What must be left of an old session, so that its successor may start:
+ * - `nothing`: the new session holds nothing that depends on the old one;
+ * - `noLogout`: the old session lives, or a login has replaced it;
+ * - `user`: the old session lives, or a successor does, and none has another user;
+ * - `session`: the old session itself lives.
+ */
+export type Needs = "nothing" | "noLogout" | "user" | "session";
+
+/** The session that a new one replaces. `ifMark` and `ifStamp` count only if it `needs` something. */
+export interface Replacement extends Update {
+  readonly oldId: string;
+  /** The time of the stamp with which the request has loaded its session, or 0 if it has loaded none. */
+  readonly loadedTime: number;
+  readonly needs: Needs;
+  readonly ifStamp: Stamp | undefined;
+}
+
 /** In milliseconds. 0 means no limit; undefined means the default (create) or no change (set). */
 export interface Lifetime {
   readonly idleMs: number | undefined;
@@ -55,9 +73,9 @@ export interface PackedView {
   readonly expiresAtMs: number;
 }
 
-/** `changed`: another write came first. */
+/** `changed`: another write came first. `ended`: the session to replace is gone. */
 export type Refusal =
-  "exists" | "changed" | "other_owner" | "too_large" | "too_many_attributes" | "bad_id";
+  "exists" | "changed" | "ended" | "other_owner" | "too_large" | "too_many_attributes" | "bad_id";
 
 export interface Excess {
   readonly size: number;

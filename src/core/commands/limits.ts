@@ -18,6 +18,14 @@ export const limits = {
   pendingDestroysMax: 32_768,
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,
+  /** The successors that one tombstone names. Each click on a login adds one. */
+  successorMarksMax: 8,
+  /** The most ids that one command follows from a replaced id. */
+  successorsFollowedMax: 32,
+  /** "Log out everywhere" follows its login within one request, so few need to be remembered. */
+  predecessorsRememberedMax: 4_096,
+  /** A logout needs to be remembered only while a login on another node may cross it. */
+  logoutsRememberedMax: 4_096,
   listScanMax: 20_000,
   /** How many ranges of stamps a node remembers the cause of. "Log out everywhere" takes one. */
   causeRangesMax: 16_384,

@@ -156,7 +156,7 @@ export class Sessions {
 
   create(
     id: string,
-    attributes: readonly NamedValue[],
+    attributes: RecordEdit["attributes"],
     lifetime: Lifetime,
     { wallMs }: Now,
   ): WriteOutcome {
@@ -218,7 +218,7 @@ export class Sessions {
     const stamp = early?.ofPatch(record.newest) ?? present;
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
-      // The session stores for Node pass eviction protection to a new id by unsetting `returnedMark`.
+      // The session stores of 0.12.0 pass eviction protection to a new id by unsetting `returnedMark`.
       const isRemoved = record.attribute(name) !== undefined || name === returnedMark.name;
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
@@ -441,7 +441,7 @@ export class Sessions {
 
   #start(
     id: string,
-    values: readonly NamedValue[],
+    values: RecordEdit["attributes"],
     lifetime: Lifetime,
     wallMs: number,
   ): WriteOutcome {

@@ -1,5 +1,5 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import { cutoffNoteId } from "../../base/stored-names.ts";
+import { cutoffName, cutoffNoteId } from "../../base/stored-names.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanOutcome } from "../../core/backing/scans.ts";
 import { ackOfAll } from "../../core/consistency/write-barrier.ts";
@@ -61,10 +61,10 @@ export class LocalLogout {
     const { driver } = this.#parts;
     const [{ sessions }, now] = [driver.replica, driver.now()];
     if (!driver.replica.writer.adoptCutoff(this.cutoff, now)) return false;
-    // A store for Node reads the note, so that a running request takes no login along to a new id.
+    // The logins of the stores for Node read the note, so that a running request takes no login along to a new id.
     const writer = new MsgpackWriter(16);
     writer.float(this.cutoff);
-    const attributes = [{ name: "cutoff", value: writer.written().toString("latin1") }];
+    const attributes = [{ name: cutoffName, value: writer.written().toString("latin1") }];
     sessions.set(cutoffNoteId, attributes, { idleMs: limits.logoutAllNoteMs, absoluteMs: 0 }, now);
     driver.wakeForWrites();
     return true;

@@ -2,15 +2,11 @@ import { holderName } from "../../base/stored-names.ts";
 import type { SessionView, WriteOutcome } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import { Verb } from "../protocol/messages.ts";
-import { MsgpackReader } from "../protocol/msgpack-reader.ts";
-import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { IncrementRequest, LockRequest } from "../protocol/requests.ts";
 import type { SessionService } from "../service.ts";
+import { packNumber, unpackNumber } from "./packed-values.ts";
 
 /** Commands that read and write a session in one step. Their caller holds a lease on it. */
-
-const reader = new MsgpackReader();
-const writer = new MsgpackWriter(64);
 
 /** Returns the new number, or the refused write. A missing session or attribute counts as 0. */
 export function increment(
@@ -47,19 +43,4 @@ export function lock(
 
 function attributeOf(session: SessionView | undefined, name: string): Value | undefined {
   return session?.attributes.find((attribute) => attribute.name === name)?.value;
-}
-
-/** Returns NaN if the value is no number of MessagePack. */
-function unpackNumber(value: Value): number {
-  reader.reset(Buffer.from(value, "latin1"), 0, value.length);
-  const number = reader.number();
-  return reader.finished ? number : Number.NaN;
-}
-
-function packNumber(number: number): Value {
-  writer.clear();
-  // The client would unpack an integer of 64 bits as a BigInt.
-  if (number >= 2 ** 32) writer.float(number);
-  else writer.number(number);
-  return writer.written().toString("latin1");
 }

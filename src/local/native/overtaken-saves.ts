@@ -19,7 +19,13 @@ const cookieName = "cookie";
 /** Whether the request writes values without a condition on the stored ones. */
 export function isPlainSave(request: ServiceRequest): request is StoreRequest | PatchRequest {
   if (request.verb === Verb.set) return true;
+  if (request.verb === Verb.create) return request.replaces !== undefined;
   return request.verb === Verb.patch && request.atomic !== true && request.ifStamp === undefined;
+}
+
+/** The id of the record whose values a save may replace. */
+export function idAtRisk(request: StoreRequest | PatchRequest): string {
+  return (request.verb === Verb.create && request.replaces?.oldId) || request.id;
 }
 
 /** Whether the save would replace a value that another node has changed since `sentMs`. */
@@ -28,6 +34,7 @@ export function isOvertaken(
   request: StoreRequest | PatchRequest,
   sentMs: number,
 ): boolean {
+  if (request.verb === Verb.create) return endsNewerSession(service, request, sentMs);
   const isPatch = request.verb === Verb.patch;
   const values = isPatch ? request.set : request.attributes;
   // The save only renews the session, removes values, or empties the session.
@@ -48,6 +55,12 @@ export function isOvertaken(
   // A `set` keeps the owner unless it names one.
   const keepsOwner = owner !== undefined && !names(values, ownerName);
   return replacesNewerWhole(record, keepsOwner ? [...values, owner] : values, isNewer);
+}
+
+/** A login that has timed out must not end the session with which its user has gone on elsewhere. */
+function endsNewerSession(service: SessionService, login: StoreRequest, sentMs: number): boolean {
+  const held = service.keys.lookUp(idAtRisk(login), false);
+  return held?.isVisible === true && service.isOfPeerSince(held.record.newest, sentMs);
 }
 
 function isOfUser({ name }: NamedValue): boolean {

@@ -11,13 +11,16 @@ import {
   operatorFeature,
   type RefusalReason,
   refusals,
+  storesFeature,
   updateFeature,
   Verb,
 } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
+  encodeEndReply,
   encodeExportReply,
   encodeGetReply,
+  encodeMissReply,
   encodeReply,
   encodeReportReply,
   encodeWriteReply,
@@ -39,7 +42,7 @@ import { increment, lock } from "./atomic-commands.ts";
 import { BulkRequests } from "./bulk-requests.ts";
 import { type Caller, defer } from "./caller.ts";
 import type { Subscription } from "./change-feed.ts";
-import { isOvertaken, isPlainSave } from "./overtaken-saves.ts";
+import { idAtRisk, isOvertaken, isPlainSave } from "./overtaken-saves.ts";
 import { Replies } from "./replies.ts";
 import {
   type Failure,
@@ -51,12 +54,14 @@ import {
   type Wait,
 } from "./request-waits.ts";
 import type { ServerCounters } from "./server-counters.ts";
+import { end, missOf, renew, replace } from "./store-commands.ts";
 
 export type NativeLimit = "sessionTooLarge" | "attributesTooMany" | "replyTooLarge";
 
 const reasonOf = {
   exists: "sessionExists",
   changed: "sessionChanged",
+  ended: "sessionEnded",
   other_owner: "ownerChanged",
   too_large: "sessionTooLarge",
   too_many_attributes: "attributesTooMany",
@@ -107,7 +112,9 @@ export class RequestHandler {
     this.#advance({
       request,
       caller,
-      sentMs: isPlainSave(request) ? caller.connection.arrivals.sentMsFor(request.id) : undefined,
+      sentMs: isPlainSave(request)
+        ? caller.connection.arrivals.sentMsFor(idAtRisk(request))
+        : undefined,
       startMs: undefined,
       isLoaded: false,
       hasStalled: undefined,
@@ -258,7 +265,7 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const features = [consistencyFeature, lateTouchFeature, updateFeature];
+    const features = [consistencyFeature, lateTouchFeature, updateFeature, storesFeature];
     if (this.#verbs?.has(Verb.operator) !== false) features.push(operatorFeature);
     const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
@@ -321,9 +328,12 @@ export class RequestHandler {
   }
 
   #get(request: GetRequest, caller: Caller): void {
-    const view = this.#service.read(request.id);
-    caller.connection.arrivals.shown([request.id]);
-    if (this.#show(request, view) && view !== undefined) caller.subscription.read(request.id);
+    const { requestId, id, load } = request;
+    if (load?.renews) renew(this.#service, id);
+    const view = this.#service.read(id);
+    caller.connection.arrivals.shown([id]);
+    if (load && !view) encodeMissReply(this.#writer, requestId, missOf(this.#service, id));
+    else if (this.#show(request, view) && view !== undefined) caller.subscription.read(id);
   }
 
   /** Replies with a session. Returns false if it has sent an error, since no frame holds the session. */
@@ -380,10 +390,9 @@ export class RequestHandler {
       ? service.because("operator", () => runInTime(service, request))
       : runInTime(service, request);
     if (outcome.refusal !== undefined) this.#refuseWrite(request, outcome);
-    else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
+    else if (ack === undefined) this.#tell(request, outcome);
     else {
-      const write = (holders: number) =>
-        encodeWriteReply(this.#writer, requestId, outcome, holders);
+      const write = (holders: number) => this.#tell(request, outcome, holders);
       // Even a request that wrote nothing waits for all: what made it needless may be on its way.
       if (outcome.stamp === undefined && ack.peers !== "all") write(0);
       else {
@@ -392,6 +401,13 @@ export class RequestHandler {
       }
     }
     return false;
+  }
+
+  #tell(request: WriteRequest, outcome: WriteOutcome, holders?: number): void {
+    const { requestId } = request;
+    if (request.verb === Verb.destroy && request.reason !== undefined)
+      encodeEndReply(this.#writer, requestId, outcome, this.#service.mayHaveImport());
+    else encodeWriteReply(this.#writer, requestId, outcome, holders);
   }
 }
 
@@ -409,6 +425,7 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
   const { id } = request;
   switch (request.verb) {
     case Verb.create:
+      if (request.replaces) return replace(service, request, request.replaces);
       return service.create(id, request.attributes, request.lifetime);
     case Verb.set:
       if (request.update)
@@ -419,7 +436,7 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.touch:
       return service.touch(id, request.idleMs);
     case Verb.destroy:
-      return service.destroy(id, { isConfirmed: request.ack?.peers === "all" });
+      return end(service, request);
     case Verb.rotate:
       return service.rotate(id, request.newId);
   }

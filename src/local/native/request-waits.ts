@@ -7,6 +7,7 @@ import { runAtomically } from "../run-atomically.ts";
 import type { Lease, SessionService } from "../service.ts";
 import { type Caller, defer } from "./caller.ts";
 import { limits } from "./limits.ts";
+import { idsOfReplacement } from "./store-commands.ts";
 
 /** A request about one session that needs no lease. */
 export type PlainRequest = GetRequest | WriteRequest;
@@ -38,6 +39,8 @@ export interface Services {
   readonly service: SessionService;
   readonly forReads: SessionService;
 }
+
+const noIds: readonly string[] = [];
 
 export class RequestWaits {
   readonly #service: SessionService;
@@ -81,8 +84,20 @@ export class RequestWaits {
   }
 
   #hasDoubt(request: PlainRequest): boolean {
-    if (this.#service.check(request.id, needOf(request)) !== undefined) return true;
-    return request.verb === Verb.rotate && this.#service.check(request.newId) !== undefined;
+    const need = needOf(request);
+    if (this.#service.check(request.id, need) !== undefined) return true;
+    for (const id of this.#otherIdsOf(request))
+      if (this.#service.check(id, need) !== undefined) return true;
+    return false;
+  }
+
+  /** The records that a request reads or writes besides its own. */
+  #otherIdsOf(request: PlainRequest): readonly string[] {
+    if (request.verb === Verb.rotate) return [request.newId];
+    if (request.verb === Verb.create && request.replaces !== undefined)
+      return idsOfReplacement(this.#service, request.replaces);
+    const isLogout = request.verb === Verb.destroy && request.reason === "logout";
+    return isLogout ? this.#service.successorsOf(request.id) : noIds;
   }
 
   /** A search without an owner ends with the join, or when a read would give up. */
@@ -107,7 +122,7 @@ export class RequestWaits {
   }
 
   #forRecords(request: PlainRequest): Wait {
-    const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
+    const ids = [request.id, ...this.#otherIdsOf(request)];
     return (open, resume) => {
       const { caller } = open;
       const bytes = limits.localWaitingBytes + valueBytesOf(request);
@@ -119,7 +134,8 @@ export class RequestWaits {
         needOf(request),
         (failure) => {
           caller.waitingBytes -= bytes;
-          open.isLoaded = true;
+          // A tombstone that has just arrived may name successors, which are needed too.
+          open.isLoaded = this.#otherIdsOf(request).every((id) => ids.includes(id));
           resume(failure);
         },
       );

@@ -38,6 +38,9 @@ export const Verb = {
   operator: 34,
   call: 37,
   listLogins: 38,
+  load: 39,
+  replace: 40,
+  end: 41,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];
@@ -63,11 +66,21 @@ export const Option = {
   touch: 7,
 } as const;
 
+/** The values of the argument `needs` of the verb `replace`. Each is sent as its index. */
+export const needsByNumber = ["nothing", "noLogout", "user", "session"] as const;
+
+/** The same for the argument `reason` of the verb `end`. */
+export const endReasons = ["revocation", "logout", "replacement"] as const;
+export type EndReason = (typeof endReasons)[number];
+
 /** Clients may look for this among the `features` of hello before they use `ackAll` or atomic requests. */
 export const consistencyFeature = "consistency";
 
 /** The same for the option `update`. */
 export const updateFeature = "update";
+
+/** The same for the verbs `load`, `replace` and `end`. */
+export const storesFeature = "stores";
 
 /** It stands for nothing, but a client of the last release refuses a sidecar without it. */
 export const lateTouchFeature = "lateTouch";
@@ -158,6 +171,7 @@ export const refusals = {
   replyTooLarge: [ErrorCode.tooLarge, "the reply exceeds the size limit of a frame"],
   sessionExists: [ErrorCode.conflict, "a session with this id already exists"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],
+  sessionEnded: [ErrorCode.conflict, "the session to replace has ended"],
   ownerChanged: [ErrorCode.conflict, "the session has another user than the one that saves it"],
   acksTooMany: [
     ErrorCode.unavailable,

@@ -40,7 +40,18 @@ export interface SessionReply {
   readonly owner: string | undefined;
 }
 
-type Result = string | number | boolean | Uint8Array | readonly Result[];
+/** What `load` tells of an id that has no session. */
+export interface Miss {
+  /** How long ago a login has replaced the id, if one has. */
+  readonly replacedAgoMs: number | undefined;
+  /** False if the cluster has no imported sessions, so that a store need not look for one. */
+  readonly mayBeImported: boolean;
+}
+
+/** The first byte of an array of two values. A session has five. */
+const missHeader = 0x92;
+
+type Result = string | number | boolean | Uint8Array | undefined | readonly Result[];
 
 export type AllDestroyed = Omit<DestroyedAll, "more">;
 
@@ -110,6 +121,19 @@ export function encodeWriteReply(
   writer.number(outcome.stamp?.tag ?? 0);
   if (confirmations !== undefined) writer.number(confirmations);
   writer.endFrame(body);
+}
+
+export function encodeMissReply(writer: MsgpackWriter, requestId: number, miss: Miss): void {
+  encodeReply(writer, requestId, [miss.replacedAgoMs, miss.mayBeImported]);
+}
+
+export function encodeEndReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  { applied, stamp }: WriteOutcome,
+  mayBeImported: boolean,
+): void {
+  encodeReply(writer, requestId, [applied, stamp?.time ?? 0, stamp?.tag ?? 0, mayBeImported]);
 }
 
 export function encodeDestroyAllReply(
@@ -235,6 +259,21 @@ export function decodeGetReply(
     if (!reader.failed) attribute(name, reader.buffer, start, reader.position);
   }
   return { stamp, expiresAtMs, owner };
+}
+
+/** Decodes the reply to `load` if that is a miss. Otherwise it reads nothing, and a session follows. */
+export function decodeMissReply(reader: MsgpackReader): Miss | undefined {
+  if (reader.finished || reader.buffer[reader.position] !== missHeader) return undefined;
+  reader.arrayHeader();
+  const replacedAgoMs = reader.nil() ? undefined : reader.number();
+  return { replacedAgoMs, mayBeImported: reader.boolean() };
+}
+
+export function decodeEndReply(reader: MsgpackReader): WriteReply & Pick<Miss, "mayBeImported"> {
+  if (reader.arrayHeader() !== 4) reader.fail();
+  const applied = reader.boolean();
+  const stamp = { time: reader.number(), tag: reader.number() };
+  return { applied, stamp, confirmations: undefined, mayBeImported: reader.boolean() };
 }
 
 export function decodeWriteReply(reader: MsgpackReader): WriteReply {

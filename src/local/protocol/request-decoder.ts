@@ -1,7 +1,8 @@
+import { notePrefix } from "../../base/stored-names.ts";
 import type { Lifetime, NamedValue } from "../../core/commands/commands.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
-import { type RefusalReason, requestIdMax, Verb } from "./messages.ts";
+import { endReasons, needsByNumber, type RefusalReason, requestIdMax, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import {
   areVersions,
@@ -12,7 +13,13 @@ import {
   isStamp,
   isWithin,
 } from "./request-rules.ts";
-import { type BadRequest, type PlainVerb, plainVerbs, type Request } from "./requests.ts";
+import {
+  type BadRequest,
+  type PlainVerb,
+  plainVerbs,
+  type Replaces,
+  type Request,
+} from "./requests.ts";
 import { withAckAll, withOptions } from "./write-options.ts";
 
 type Decoded = Request | RefusalReason;
@@ -57,6 +64,9 @@ const argumentCounts: { readonly [verb: number]: readonly number[] } = {
   [Verb.listWithKinds]: [3, 4],
   [Verb.call]: [2],
   [Verb.listLogins]: [4],
+  [Verb.load]: [2, 4],
+  [Verb.replace]: [5, 6],
+  [Verb.end]: [2, 3],
 };
 
 function decodeArguments(
@@ -129,11 +139,21 @@ function decodeAddressed(
   const id = reader.text();
   if (!isName(reader)) return verb === Verb.take ? atEnd(reader, "idInvalid") : "idInvalid";
   switch (verb) {
-    case Verb.get: {
+    case Verb.get:
+    case Verb.load: {
+      const load = verb === Verb.load ? { renews: reader.boolean() } : undefined;
       const atLeast = hasMore ? { time: reader.number(), tag: reader.number() } : undefined;
-      return atLeast && !isStamp(atLeast)
-        ? atEnd(reader, "stampInvalid")
-        : { requestId, verb, id, atLeast };
+      if (atLeast && !isStamp(atLeast)) return atEnd(reader, "stampInvalid");
+      if (load === undefined) return { requestId, verb: Verb.get, id, atLeast };
+      return { requestId, verb: Verb.get, id, atLeast, load };
+    }
+    case Verb.replace:
+      return decodeReplace(reader, requestId, id, hasMore);
+    case Verb.end: {
+      const reason = endReasons[reader.number()];
+      if (reason === undefined) return "malformedFrame";
+      const end = { requestId, verb: Verb.destroy, id, reason, ack: undefined };
+      return withOptions(reader, hasMore, end);
     }
     case Verb.create:
     case Verb.set: {
@@ -178,6 +198,45 @@ function decodeAddressed(
     default:
       return "verbUnknown";
   }
+}
+
+function decodeReplace(
+  reader: MsgpackReader,
+  requestId: number,
+  id: string,
+  hasOptions: boolean,
+): Decoded {
+  const attributes = decodeAttributes(reader);
+  if (typeof attributes === "string") return attributes;
+  const lifetime = readLifetime(reader);
+  if (lifetime === undefined) return "numberInvalid";
+  const replaces = decodeReplaces(reader);
+  if (typeof replaces === "string") return replaces;
+  const verb = Verb.create;
+  const create = { requestId, verb, id, attributes, lifetime, replaces, ack: undefined };
+  return withOptions(reader, hasOptions, create);
+}
+
+function decodeReplaces(reader: MsgpackReader): Replaces | RefusalReason {
+  if (reader.arrayHeader() !== 8) return "malformedFrame";
+  const oldId = reader.text();
+  if (!isName(reader)) return "idInvalid";
+  const loadedTime = reader.number();
+  if (loadedTime !== 0 && !isStamp({ time: loadedTime, tag: 0 })) return "stampInvalid";
+  const needs = needsByNumber[reader.number()];
+  if (needs === undefined) return "malformedFrame";
+  const ifMark = reader.nil() ? undefined : reader.text();
+  if (ifMark !== undefined && !isName(reader)) return "nameInvalid";
+  const stamp = { time: reader.number(), tag: reader.number() };
+  const ifStamp = stamp.time === 0 && stamp.tag === 0 ? undefined : stamp;
+  if (ifStamp !== undefined && !isStamp(ifStamp)) return "stampInvalid";
+  const aliasId = reader.nil() ? undefined : reader.text();
+  if (aliasId !== undefined && !(isName(reader) && aliasId.startsWith(notePrefix)))
+    return "idInvalid";
+  const idleMs = reader.number();
+  if (!isDuration(idleMs)) return "numberInvalid";
+  const alias = aliasId === undefined ? undefined : { id: aliasId, idleMs };
+  return { oldId, loadedTime, needs, ifMark, ifStamp, alias };
 }
 
 function decodeIncrement(reader: MsgpackReader, requestId: number, id: string): Decoded {

@@ -1,8 +1,8 @@
 import type { Ack, Lifetime, ListQuery, PatchTerms, Update } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
-import { Option, Verb } from "./messages.ts";
+import { type EndReason, endReasons, needsByNumber, Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import type { CallRequest } from "./requests.ts";
+import type { CallRequest, Load, Replaces } from "./requests.ts";
 import { clientVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */
@@ -33,11 +33,17 @@ export function encodeHello(
 export function encodeGet(
   writer: MsgpackWriter,
   requestId: number,
-  request: { readonly id: string; readonly atLeast: Stamp | undefined },
+  request: {
+    readonly id: string;
+    readonly atLeast: Stamp | undefined;
+    readonly load?: Load | undefined;
+  },
 ): void {
-  const { id, atLeast } = request;
-  const body = begin(writer, requestId, Verb.get, atLeast === undefined ? 1 : 3);
+  const { id, atLeast, load } = request;
+  const count = (load ? 2 : 1) + (atLeast ? 2 : 0);
+  const body = begin(writer, requestId, load ? Verb.load : Verb.get, count);
   writer.text(id);
+  if (load !== undefined) writer.boolean(load.renews);
   if (atLeast !== undefined) {
     writer.number(atLeast.time);
     writer.number(atLeast.tag);
@@ -48,10 +54,18 @@ export function encodeGet(
 export function encodeDestroy(
   writer: MsgpackWriter,
   requestId: number,
-  request: WriteExtras & { readonly id: string },
+  request: WriteExtras & { readonly id: string; readonly reason?: EndReason | undefined },
 ): void {
-  const body = beginWrite(writer, requestId, Verb.destroy, 1, request);
-  writer.text(request.id);
+  const { id, reason } = request;
+  const body = beginWrite(
+    writer,
+    requestId,
+    reason ? Verb.end : Verb.destroy,
+    reason ? 2 : 1,
+    request,
+  );
+  writer.text(id);
+  if (reason !== undefined) writer.number(endReasons.indexOf(reason));
   endWrite(writer, body, request);
 }
 
@@ -74,14 +88,35 @@ export function encodeStore(
     readonly id: string;
     readonly attributes: readonly PackedAttribute[];
     readonly lifetime: Lifetime;
+    readonly replaces?: Replaces | undefined;
   },
 ): void {
-  const body = beginWrite(writer, requestId, request.verb, 4, request);
+  const { verb, replaces } = request;
+  const body = beginWrite(
+    writer,
+    requestId,
+    replaces ? Verb.replace : verb,
+    replaces ? 5 : 4,
+    request,
+  );
   writer.text(request.id);
   writeAttributes(writer, request.attributes);
   writeSingle(writer, request.lifetime.idleMs);
   writeSingle(writer, request.lifetime.absoluteMs);
+  if (replaces !== undefined) writeReplaces(writer, replaces);
   endWrite(writer, body, request);
+}
+
+function writeReplaces(writer: MsgpackWriter, replaces: Replaces): void {
+  writer.arrayHeader(8);
+  writer.text(replaces.oldId);
+  writer.number(replaces.loadedTime);
+  writer.number(needsByNumber.indexOf(replaces.needs));
+  writeSingle(writer, replaces.ifMark);
+  writer.number(replaces.ifStamp?.time ?? 0);
+  writer.number(replaces.ifStamp?.tag ?? 0);
+  writeSingle(writer, replaces.alias?.id);
+  writer.number(replaces.alias?.idleMs ?? 0);
 }
 
 export function encodePatch(

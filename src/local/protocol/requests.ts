@@ -4,11 +4,12 @@ import type {
   ListQuery,
   NamedValue,
   PatchTerms,
+  Replacement,
   Update,
 } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
-import { type RefusalReason, Verb } from "./messages.ts";
+import { type EndReason, type RefusalReason, Verb } from "./messages.ts";
 import type { Versions } from "./versions.ts";
 
 interface Numbered {
@@ -33,14 +34,28 @@ interface Write extends Addressed {
   readonly atomic?: true;
 }
 
+export interface Load {
+  /** Whether the read also restarts the idle timeout. */
+  readonly renews: boolean;
+}
+
+export interface Replaces extends Replacement {
+  /** A note that is to name the new session. */
+  readonly alias: { readonly id: string; readonly idleMs: number } | undefined;
+}
+
 export interface GetRequest extends Addressed {
   readonly verb: typeof Verb.get;
   /** The reply waits until the state here includes this write. */
   readonly atLeast: Stamp | undefined;
+  /** Set for the verb `load`, whose reply to a miss tells more. */
+  readonly load?: Load;
 }
 
 export interface DestroyRequest extends Write {
   readonly verb: typeof Verb.destroy;
+  /** Set for the verb `end`. */
+  readonly reason?: EndReason;
 }
 
 export interface RotateRequest extends Write {
@@ -54,6 +69,8 @@ export interface StoreRequest extends Write {
   readonly lifetime: Lifetime;
   /** Only of set. */
   readonly update?: Update;
+  /** Set for the verb `replace`, which is a create with this addition. */
+  readonly replaces?: Replaces;
 }
 
 export interface PatchRequest extends Write, PatchTerms {

@@ -33,7 +33,7 @@ export function withOptions(
     ((ifStamp ?? touch) === undefined || write.verb === Verb.patch) &&
     (update === undefined || write.verb === Verb.set) &&
     (owner === undefined || write.verb === Verb.patch || isStart(write)) &&
-    (!atomic || (ack === undefined && (write.verb === Verb.patch || write.verb === Verb.create)));
+    (!atomic || (ack === undefined && mayBeAtomic(write)));
   if (!isAllowed) return atEnd(reader, "optionInvalid");
   const owned = owner === undefined ? write : withOwner(write, owner);
   // Nobody else has the request yet, and a copy would cost more than the rest of its decoding.
@@ -55,6 +55,11 @@ export function withAckAll(
   const isAllowed = typeof ack?.peers !== "number" && Object.keys(others).length === 0;
   if (!isAllowed) return atEnd(reader, "optionInvalid");
   return ack === undefined ? request : { ...request, ack };
+}
+
+/** A lease covers one id, and `replace` writes two. */
+function mayBeAtomic(write: WriteRequest): boolean {
+  return write.verb === Verb.patch || (write.verb === Verb.create && write.replaces === undefined);
 }
 
 function isStart(write: WriteRequest): write is StoreRequest {

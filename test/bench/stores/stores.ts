@@ -195,7 +195,7 @@ async function measure(apps: RunningApp[], store: string, part: Part, options: S
   // The delayed wire is a program, which carries few pages a second.
   const busy = rowsOf(apps, options, part.delayMs ? pages / 8 : pages);
   const rows = part.delayMs ? rowsOf(apps, options, 0) : busy;
-  await run(busy, storeMs / (part.delayMs ? 10 : 2), 0, inFlight);
+  await run(busy, storeMs / 2, 0, inFlight);
   const order = (fileOf: (app: RunningApp) => ProfileOrder) =>
     Promise.all(apps.map((app) => app.process.ask(fileOf(app))));
   if (profile) await order(() => ({}));

@@ -18,6 +18,7 @@ import {
   serveExpress,
   shown,
 } from "../../support/frameworks/framework-sites.ts";
+import { ordersOf, shuffled } from "../../support/frameworks/race-orders.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
@@ -61,11 +62,11 @@ function raceOf(seed: number): Race {
     logsOut: prng.chance(0.05),
     node: prng.below(2),
   }));
-  const shuffled = (left: number[]) =>
-    [...left].flatMap(() => left.splice(prng.below(left.length), 1));
-  const all = () => [...requests.keys()];
+  const all = [...requests.keys()];
   // Saves can mix only if their requests overlap, so most races load all requests first.
-  const order = prng.chance(0.7) ? [...all(), ...shuffled(all())] : shuffled([...all(), ...all()]);
+  const order = prng.chance(0.7)
+    ? [...all, ...shuffled(prng, all)]
+    : shuffled(prng, [...all, ...all]);
   return { requests, order, overlapsSaves: prng.chance(0.5) };
 }
 
@@ -89,13 +90,6 @@ function plainOutcome(requests: readonly Request[], order: readonly number[]): V
     else if (!isDeepStrictEqual(saved, before)) stored = saved;
   }
   return stored;
-}
-
-function* ordersOf(events: readonly number[]): Generator<number[]> {
-  if (events.length === 0) yield [];
-  for (const first of new Set(events)) {
-    for (const rest of ordersOf(events.toSpliced(events.indexOf(first), 1))) yield [first, ...rest];
-  }
 }
 
 function isAllowed({ requests, order }: Race, outcome: unknown): boolean {

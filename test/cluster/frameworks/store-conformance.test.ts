@@ -7,9 +7,10 @@ import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
+import { storeIdName } from "../../../src/base/stored-names.ts";
 import type { Client } from "../../../src/client/connect.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
-import { frameworks, type Site } from "../../support/frameworks/framework-sites.ts";
+import { frameworks, onFastify, type Site } from "../../support/frameworks/framework-sites.ts";
 import { type Adapters, adaptersOf } from "../../support/frameworks/release-adapters.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 import {
@@ -81,6 +82,7 @@ async function holdRequest(site: Site, jar: CookieJar): Promise<() => Promise<un
 function testTwoSites(
   { name, merges }: Subject,
   open: (t: TestContext, options?: object) => Promise<[Site, Site]>,
+  isOneOlder = false,
 ): void {
   test(`${name}: each request sees the last one on the other node, also after a new login`, async (t) => {
     const [one, two] = await open(t);
@@ -137,7 +139,10 @@ function testTwoSites(
     await finish();
     for (const site of [two, one]) {
       assert.deepEqual(await visit(site, "/show", old.copy()), {});
-      assert.deepEqual(await visit(site, "/show", jar), { user: "bob" });
+      const { [storeIdName]: firstId, ...shown } = Object(await visit(site, "/show", jar));
+      assert.deepEqual(shown, { user: "bob" });
+      // A Fastify store of 0.12.0 takes the first id for a value, and so keeps it through its saves.
+      assert.equal(firstId !== undefined, isOneOlder && site === one && name === onFastify.name);
     }
   });
 }
@@ -168,11 +173,14 @@ describe(`an app of ${version} on a new sidecar, and a new app on one of ${versi
   after(() => mixed.close());
 
   for (const subject of subjects) {
-    testTwoSites(subject, (t, more) =>
-      Promise.all([
-        subject.serve(t, { socket: newer.socket, timeoutMs, ...more }, adapters),
-        subject.serve(t, { socket: older.socket, timeoutMs, ...more }),
-      ]),
+    testTwoSites(
+      subject,
+      (t, more) =>
+        Promise.all([
+          subject.serve(t, { socket: newer.socket, timeoutMs, ...more }, adapters),
+          subject.serve(t, { socket: older.socket, timeoutMs, ...more }),
+        ]),
+      true,
     );
   }
 

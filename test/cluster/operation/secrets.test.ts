@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Prng } from "../../../src/base/prng.ts";
 import { connect, createClient } from "../../../src/client/connect.ts";
+import { replace } from "../../../src/client/store-calls.ts";
 import { limits } from "../../support/limits.ts";
 import {
   binPath,
@@ -206,6 +207,45 @@ test("commands show no full session id, and show values only when a session is r
     for (const { stop } of watches) stop();
     await cluster.close();
   }
+});
+
+test("nothing shows the successor of a replaced id, not even with --full", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const debug = { SESSIONCAST_LOG_LEVEL: "debug" };
+  const [one, two] = [cluster.add("one", debug), cluster.add("two", debug)];
+  await Promise.all([one.start(), two.start()]);
+  await cluster.converged(0);
+  const client = await one.client();
+  const at = ["--socket", two.socket];
+  const watching = watch(...at, "--full", "--json", "--prefix", id);
+  t.after(watching.stop);
+  await eventually(async () => (await two.stats()).local.watching === 1, "it looks on");
+
+  const options = { owner: "ada", ack: "all" } as const;
+  const { stamp: loadedStamp } = await client.create(id, {}, options);
+  const none = { ifMark: undefined, ifStamp: undefined, alias: undefined };
+  await replace(client, other, {}, options, { oldId: id, loadedStamp, needs: "user", ...none });
+  await eventually(() => watching.shown().includes("destroyed"), "watch shows the end");
+
+  const why = await command("why", id, "--full", ...at);
+  assert.match(why, / was destroyed .* on one: by the app, at a logout or a new login\n/);
+  const ofId = [`why ${id}`, `get ${id}`, `list --prefix ${id}`, `destroy ${id}`, `set ${id} a=1`];
+  const lines = [
+    ...ofId.map((line) => `${line} --full`),
+    "why --owner ada",
+    "list",
+    "stats",
+    "doctor",
+  ];
+  const run = async (line: string) => [line, await command(...line.split(" "), ...at)] as const;
+  const asked = [...lines, ...lines.map((each) => `${each} --json`), "metrics"];
+  for (const [line, output] of await Promise.all(asked.map(run))) {
+    assert.doesNotMatch(output, /unknown (?:argument|option)|sessioncast\.to/i, line);
+    assertAbsent([other], output, line);
+  }
+  assertAbsent([other], watching.shown() + one.log + two.log, "watch and logs");
+  assert(await client.get(other));
 });
 
 interface Watching {

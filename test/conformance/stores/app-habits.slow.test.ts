@@ -41,14 +41,18 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
       async routes(path, session, gate) {
         const oldId = session.id() ?? "";
         const body = await act(path, session, gate);
-        if (path.startsWith("/login")) await Reflect.apply(destroy, store, [oldId]);
-        // Fastify ends successors after its callback.
-        await Object(store).engine?.unconfirmed(oldId);
+        if (path === "/login/ada") await Reflect.apply(destroy, store, [oldId]);
         return body;
       },
     });
-    for (const path of ["/put/user/guest", "/login/ada"]) await jar.visit(origin + path);
+    for (const path of ["/login/guest", "/login/ada"]) await jar.visit(origin + path);
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, { user: "ada" });
+
+    // Since 11.2, Fastify's first id is the `sessionStoreId`, which names the session for good.
+    const isStoreId = framework.name.includes("fastify") && !framework.name.includes("11.1");
+    const other = new CookieJar();
+    for (const path of ["/put/user/guest", "/login/ada"]) await other.visit(origin + path);
+    assert.deepEqual((await other.visit(`${origin}/show`)).body, isStoreId ? {} : { user: "ada" });
   });
 }
 
@@ -70,7 +74,7 @@ function timeWithRenewals(t: TestContext, store: SessioncastStore, pass: (ms: nu
 
 for (const framework of frameworks) {
   for (const rolling of [true, false]) {
-    const isRenewed = rolling || framework === onExpress;
+    const isRenewed = rolling || framework === onExpress || framework === onKoa;
     test(`${framework.name}: a slow save ${isRenewed ? "renews" : "does not renew"} its session, with rolling: ${rolling}`, async (t) => {
       const { store, jar, pass } = await open(t, framework);
       const { origin, gate } = await framework.serve(t, store, { maxAge: 40_000, rolling });

@@ -102,7 +102,7 @@ for (const framework of frameworks) {
       const jar = new CookieJar();
       for (const page of ["/login/ada", "/put/a/1", "/logout"]) await jar.visit(origin + page);
     }
-    assert.deepEqual([service.calls.includes("destroy"), replicate.mock.callCount()], [true, 0]);
+    assert.deepEqual([service.calls.includes("logOut"), replicate.mock.callCount()], [true, 0]);
   });
 }
 

@@ -263,8 +263,7 @@ test("with resave a request that changed nothing writes nothing, and unset destr
   site.service.calls.length = 0;
   await site.visit("/read");
   await site.visit("/unset");
-  // A logout looks for the successors and the twins of its id.
-  assert.deepEqual(site.service.calls, ["get", "get", "destroy", ...markReads, "get", "get"]);
+  assert.deepEqual(site.service.calls, ["get", "get", "logOut"]);
   assert.equal(site.service.count(), 0);
 });
 

@@ -55,8 +55,8 @@ test("reload, options, regenerate with keys, and several saves of one request", 
   });
   assert.deepEqual(changed.json(), { user: "ada", visits: 2 });
   const written = service.calls.filter((name) => name !== "get" && name !== "touch");
-  // The note of the old id is created first, and names the new session once that has its standing.
-  assert.deepEqual(written, ["update", "update", "create", "destroy", "create", "patch", "patch"]);
+  // The `set` is the sidecar's own, for the note that keeps `sessionStoreId` usable.
+  assert.deepEqual(written, ["update", "update", "replace", "set"]);
   assert.equal(service.count(), 1);
 });
 

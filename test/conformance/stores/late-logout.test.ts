@@ -12,42 +12,40 @@ async function loggedIn(t: TestContext, framework: Framework) {
   await there.visit("/login/ada");
   const [session] = there.service.list(everything).sessions;
   assert(session !== undefined);
-  const ended: string[] = [];
-  const { service } = here;
-  const destroy = service.destroy.bind(service);
-  service.destroy = (id) => {
-    ended.push(id);
-    return destroy(id);
-  };
+  const destroy = t.mock.method(here.service, "destroy");
+  const replace = t.mock.method(here.service, "replace");
+  const hasEnded = () =>
+    destroy.mock.calls.some((call) => call.arguments[0] === session.id) ||
+    replace.mock.calls.some((call) => call.arguments[3].oldId === session.id);
   const visit = async (path: string, init?: RequestInit) => {
     const { status } = await there.jar.visit(here.site.origin + path, init);
     assert.equal(status, 200);
   };
-  return { id: session.id, ended, visit };
+  return { hasEnded, visit };
 }
 
 for (const framework of frameworks) {
   const { name } = framework;
 
   test(`${name}: a logout destroys the cookie's session, even if it has not arrived yet [slow]`, async (t) => {
-    const { id, ended, visit } = await loggedIn(t, framework);
+    const { hasEnded, visit } = await loggedIn(t, framework);
     const headers = { "content-type": "application/json" };
     await visit("/logout", { method: "POST", headers, body: '{"everywhere":false}' });
-    assert(ended.includes(id));
+    assert(hasEnded());
   });
 
   test(`${name}: a login destroys the cookie's session, even if it has not arrived yet [slow]`, async (t) => {
-    const { id, ended, visit } = await loggedIn(t, framework);
+    const { hasEnded, visit } = await loggedIn(t, framework);
     await visit("/login/bob");
-    assert(ended.includes(id));
+    assert(hasEnded());
   });
 
   test(`${name}: other requests leave a session that has not arrived, and a later logout destroys it [slow]`, async (t) => {
-    const { id, ended, visit } = await loggedIn(t, framework);
+    const { hasEnded, visit } = await loggedIn(t, framework);
     await visit("/put/cart/book");
     await visit("/put/cart/lamp");
-    assert.equal(ended.length, 0);
+    assert(!hasEnded());
     await visit("/logout");
-    assert(ended.includes(id));
+    assert(hasEnded());
   });
 }

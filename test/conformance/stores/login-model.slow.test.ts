@@ -11,10 +11,12 @@ import {
 } from "../../support/frameworks/framework-sites.ts";
 import {
   checkLogins,
+  graceMs,
   loginRoutes,
   owner,
   prefix,
   rareStories,
+  rollingNode,
   seeds,
   type TwoApps,
 } from "../../support/frameworks/login-model.ts";
@@ -41,7 +43,7 @@ async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApp
   const sites: Site[] = [];
   for (const [node, store] of stores.entries()) {
     const routes = loginRoutes(framework, store, kind);
-    sites.push(await framework.serve(t, store, { maxAge, rolling: node === 0, routes }));
+    sites.push(await framework.serve(t, store, { maxAge, rolling: node === rollingNode, routes }));
   }
   // The control checks only the model, whose part without our rules is small.
   const chosen = kind === "its own store" ? seeds.slice(0, seeds.length / 2) : seeds;
@@ -50,18 +52,24 @@ async function check(t: TestContext, stores: FrameworkStore[], apps: Omit<TwoApp
 }
 
 for (const framework of [...frameworks, ...webFrameworks]) {
-  for (const kind of ["with owner", "without owner"] as const) {
+  for (const [kind, loginGraceMs] of [
+    ["with owner", 0],
+    ["with owner", graceMs],
+    ["without owner", 0],
+  ] as const) {
     if (kind === "without owner" && variants.includes(framework.name)) continue;
-    test(`${framework.name} ${kind}: every cookie reads what the model of logins says`, async (t) => {
+    const name = `${framework.name} ${kind}${loginGraceMs ? " and a grace period" : ""}`;
+    test(`${name}: every cookie reads what the model of logins says`, async (t) => {
       const { sockets, pass } = await virtualSidecars(t);
       const options = {
         timeoutMs: 60_000,
         prefix,
         ...(kind === "with owner" && { owner }),
+        ...(loginGraceMs > 0 && { loginGraceMs }),
       };
       const stores = sockets.map((socket) => framework.openStore({ socket, ...options }));
       t.after(() => Promise.all(stores.map((store) => store.close())));
-      await check(t, stores, { framework, kind, pass });
+      await check(t, stores, { framework, kind, loginGraceMs, pass });
     });
   }
 

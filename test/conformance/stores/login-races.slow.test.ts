@@ -1,7 +1,6 @@
 /** A login gives a new id while other requests of the browser still have the old one. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { limits } from "../../../src/adapters/limits.ts";
 import type { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 import { clockOf, openShop } from "../../support/frameworks/framework-shop.ts";
 import {
@@ -12,13 +11,11 @@ import {
   shown,
   unwrappedFastifies,
 } from "../../support/frameworks/framework-sites.ts";
-import { returnOnOlderApp } from "../../support/frameworks/login-model.ts";
+import { graceMs, owner, returnOnOlderApp } from "../../support/frameworks/login-model.ts";
 import { webFrameworks } from "../../support/frameworks/web-sites.ts";
 
-const owner = ({ user }: { user?: string }) => user;
-
-async function withCart(t: TestContext, framework: Framework, merge = false) {
-  const shop = await openShop(t, framework, { owner, merge, site: { rolling: true } });
+async function withCart(t: TestContext, framework: Framework, options = {}) {
+  const shop = await openShop(t, framework, { owner, ...options, site: { rolling: true } });
   const { site, jar } = shop;
   await shop.visit("/put/cart/book");
   /** Returns the cookies that the response sets or clears. */
@@ -41,15 +38,24 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   const { name } = framework;
   const loggedIn = { cart: "book", user: "ada" };
 
-  test(`${name}: a request with the old id changes neither the cookie nor the session`, async (t) => {
-    const shop = await withCart(t, framework);
+  test(`${name}: after a login whose response was dropped, the next form keeps its token`, async (t) => {
+    const { visit, show, old } = await withCart(t, framework);
+    await visit("/login/ada/now");
+    await visit("/put/csrf/token", old);
+    assert.deepEqual([await visit("/show", old), await show()], [{ csrf: "token" }, loggedIn]);
+  });
+
+  test(`${name}: in the grace period, a request with the old id changes neither cookie nor session`, async (t) => {
+    const shop = await withCart(t, framework, { loginGraceMs: graceMs });
     const { visit, show, old, cookiesOf } = shop;
     const pass = clockOf(t, shop);
     await visit("/login/ada/now");
     for (const path of ["/put/seen/1", "/show"])
       assert.deepEqual(await cookiesOf(path, old), [], path);
     assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, {}]);
-    pass(limits.loginGraceMsDefault);
+    pass(graceMs - 1);
+    assert.deepEqual(await cookiesOf("/put/seen/1", old), []);
+    pass(1);
     assert.deepEqual(await visit("/put/seen/2", old), { seen: "2" });
     assert.deepEqual(await visit("/show", old), { seen: "2" });
   });
@@ -63,11 +69,19 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     }
   });
 
-  test(`${name}: a second click on the login button logs in too`, async (t) => {
-    const { visit, jar, old } = await withCart(t, framework);
-    for (const browser of [jar, old]) await visit("/login/ada/now", browser);
-    const second = webFrameworks.includes(framework) ? loggedIn : { user: "ada" };
-    assert.deepEqual([await visit("/show", jar), await visit("/show", old)], [loggedIn, second]);
+  test(`${name}: a logout ends the grace period`, async (t) => {
+    const { visit, old } = await withCart(t, framework, { loginGraceMs: graceMs });
+    for (const path of ["/login/ada/now", "/logout"]) await visit(path);
+    await visit("/put/csrf/token", old);
+    assert.deepEqual(await visit("/show", old), { csrf: "token" });
+  });
+
+  test(`${name}: a second click that arrives after the first logs in too, without the cart`, async (t) => {
+    for (const loginGraceMs of [0, graceMs]) {
+      const { visit, show, jar, old } = await withCart(t, framework, { loginGraceMs });
+      for (const browser of [jar, old]) await visit("/login/ada/now", browser);
+      assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, { user: "ada" }]);
+    }
   });
 
   test(`${name}: a second click that has loaded the cart itself keeps it`, async (t) => {
@@ -81,25 +95,51 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     else assert.deepEqual(await visit("/show", old), loggedIn);
   });
 
-  test(`${name}: regenerating to an empty session logs out both clicks`, async (t) => {
-    const { visit, jar, old, store } = await withCart(t, framework);
-    const second = old.copy();
-    for (const browser of [jar, second]) await visit("/login/ada/now", browser);
-    await visit("/renew", old);
-    const left = (await store.destroyAll("ada")).count;
-    // These stores have a logout call, and drop such a login.
-    assert.equal(left, webFrameworks.includes(framework) ? 2 : 0);
+  test(`${name}: a logout that has loaded the old id ends the login, and the steps after it`, async (t) => {
+    const { visit, show, hold } = await withCart(t, framework);
+    const finish = await hold("/logout/slow/late");
+    for (const path of ["/login/ada/now", "/login/ada/admin"]) await visit(path);
+    await finish();
+    assert.deepEqual(await show(), {});
   });
 
-  test(`${name}: a logout with either id ends both sessions`, async (t) => {
-    for (const side of ["jar", "old"] as const) {
-      const shop = await withCart(t, framework);
-      await shop.visit("/login/ada/now");
-      await shop.visit("/logout", shop[side].copy());
-      assert.deepEqual([await shop.show(), await shop.visit("/show", shop.old)], [{}, {}], side);
-      assert.notDeepEqual(await shop.cookiesOf("/put/seen/1", shop.old.copy()), [], side);
-      assert.deepEqual(await shop.visit("/login/eve/now", shop.old), { user: "eve" }, side);
+  test(`${name}: a save that removes the user ends a login that has replaced its id, only with owner`, async (t) => {
+    for (const options of [{ owner }, { owner: undefined }]) {
+      const { visit, show, hold } = await withCart(t, framework, options);
+      await visit("/login/ada/now");
+      const finish = await hold("/remove/user/late");
+      await visit("/login/ada/now");
+      await finish();
+      assert.deepEqual(await show(), options.owner ? {} : loggedIn);
     }
+  });
+
+  test(`${name}: a regeneration of the old id is no logout`, async (t) => {
+    const { visit, show, old, hold } = await withCart(t, framework);
+    const finish = await hold("/renew/slow/late");
+    await visit("/login/ada/now");
+    await finish();
+    await visit("/renew", old);
+    assert.deepEqual(await show(), loggedIn);
+  });
+
+  test(`${name}: a logout that arrives after the login ends nothing`, async (t) => {
+    for (const loginGraceMs of [0, graceMs]) {
+      const { visit, show, old } = await withCart(t, framework, { loginGraceMs });
+      await visit("/login/ada/now");
+      await visit("/logout", old);
+      assert.deepEqual(await show(), loggedIn);
+    }
+  });
+
+  test(`${name}: a logout leaves the other session of a double click, which may be another user's`, async (t) => {
+    const { visit, show, old, hold } = await withCart(t, framework);
+    // This plugin refuses a second click that has loaded the session.
+    const finish = framework === onFastify ? undefined : await hold("/login/bob/late", old);
+    await visit("/login/ada/now");
+    await (finish?.() ?? visit("/login/bob", old));
+    await visit("/logout", old);
+    assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, {}]);
   });
 
   test(`${name}: a second user gets none of the first user's data, with either id`, async (t) => {
@@ -153,7 +193,7 @@ for (const framework of [...frameworks, ...webFrameworks].filter((each) => !each
 
   for (const merge of [false, true]) {
     test(`${framework.name}, merge ${merge}: a guest's slow request passes on nothing of a user who came and went meanwhile`, async (t) => {
-      const { visit, show, hold } = await withCart(t, framework, merge);
+      const { visit, show, hold } = await withCart(t, framework, { merge });
       for (const path of ["/login/ada", "/remove/user", "/put/address/typed"]) await visit(path);
       const finish = await hold("/hold/seen/1");
       for (const path of ["/put/user/ada", "/put/card/of-ada", "/remove/user"]) await visit(path);
@@ -188,6 +228,7 @@ const savingFirst: Routes = async (path, session, gate) => {
 for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"))) {
   for (const options of [{ owner }, {}]) {
     const name = `${framework.name} ${options.owner ? "with" : "without"} owner`;
+    const cart = framework.startsEmpty ? {} : { cart: "book" };
     /** Serves `second` while `first` is held, and returns the browser of each. */
     const overlap = async (t: TestContext, first: string, second: string) => {
       const given = { ...options, site: { routes: savingFirst } };
@@ -202,16 +243,11 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
       return { visit, jar, other };
     };
 
-    test(`${name}: a regeneration that leaves a value ends a login in progress only with owner`, async (t) => {
+    test(`${name}: a regeneration that saves first leaves a login in progress alone`, async (t) => {
       for (const login of ["/renew/user/before", "/renew/user/after", "/renew/pending/after"]) {
         const { visit } = await overlap(t, login, "/renew/notice");
-        const spared = { [String(login.split("/")[2])]: "ada" };
-        const { cart, ...values } = Object(await visit("/show"));
-        assert.deepEqual(
-          [values, options.owner && cart],
-          [options.owner ? {} : spared, undefined],
-          login,
-        );
+        const kept = { ...cart, [String(login.split("/")[2])]: "ada" };
+        assert.deepEqual(await visit("/show"), kept, login);
       }
     });
 
@@ -226,46 +262,31 @@ for (const framework of frameworks.filter(({ name }) => !name.includes("fastify"
         assert.deepEqual(await visit("/show"), { csrf: "book" }, logout);
       }
     });
-
-    test(`${name}: no session of a double click that saves first outlives the logout`, async (t) => {
-      for (const key of ["user", "pending"]) {
-        const { visit, jar, other } = await overlap(t, `/renew/${key}/after`, `/renew/${key}`);
-        assert.deepEqual(await visit("/show", other), { [key]: "ada" });
-        if (!options.owner || key === "user")
-          assert.equal(Object(await visit("/show"))[key], "ada");
-        await visit("/logout", other.copy());
-        assert.deepEqual([await visit("/show", jar), await visit("/show", other)], [{}, {}], key);
-      }
-    });
   }
 }
 
 for (const framework of webFrameworks) {
   const { name } = framework;
 
-  test(`${name}: the id from before a password change cannot become a session of its user`, async (t) => {
-    for (const timing of ["/renew", "/renew/slow/late"]) {
-      const { visit, jar, hold } = await withCart(t, framework);
-      await visit("/login/ada/admin");
-      const copy = jar.copy();
-      const finish = timing === "/renew" ? undefined : await hold(timing, copy);
-      await visit("/login/ada");
-      await (finish?.() ?? visit(timing, copy));
-      assert.deepEqual(await visit("/show", copy), {}, timing);
-    }
+  test(`${name}: a further step with an id that it finds replaced is no user's`, async (t) => {
+    const { visit, jar } = await withCart(t, framework);
+    await visit("/login/ada/admin");
+    const copy = jar.copy();
+    await visit("/login/ada");
+    await visit("/renew", copy);
+    assert.deepEqual(await visit("/show", copy), {});
   });
 }
 
 for (const framework of unwrappedFastifies) {
-  test(`${framework.name}: a request with the old id does not clear the login's cookie`, async (t) => {
-    const { visit, jar, site } = await openShop(t, framework, { site: { rolling: false } });
+  test(`${framework.name}: there is no grace period, so the next form keeps its token`, async (t) => {
+    const { visit, jar } = await openShop(t, framework, { loginGraceMs: graceMs });
     await visit("/put/cart/book");
-    const old = jar.copy();
+    await visit("/login/ada/now", jar.copy());
+    await visit("/put/csrf/token");
+    assert.deepEqual(await visit("/show"), { csrf: "token" });
     await visit("/login/ada/now");
-    const { body, cookies } = await old.visit(`${site.origin}/show`);
-    assert.deepEqual([body, cookies.filter((line) => line !== "")], [{}, []]);
-    await visit("/login/ada/now", old);
-    assert.deepEqual(await visit("/show", old), { user: "ada" });
+    assert.deepEqual(await visit("/show"), { user: "ada" });
   });
 }
 

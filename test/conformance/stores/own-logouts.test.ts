@@ -24,10 +24,13 @@ const optionsFor = async (t: TestContext) => ({
 /** Holds a login whose path ends in `/open` between its save and its answer. */
 const loginGate = new Gate();
 
+/** Starts a guest's session. It is regenerated once, since in Fastify its first id would name all later ones too. */
+const guest = "/login/guest";
+
 /** Logs in while a slow request has the old id, and returns what the browser sees after both. */
 async function race({ origin, gate }: { origin: string; gate: Gate }, slow: string, login: string) {
   const jar = new CookieJar();
-  await jar.visit(`${origin}/put/user/guest`);
+  await jar.visit(origin + guest);
   const [arrival, answer] = [gate.arrival(), jar.copy().visit(origin + slow)];
   await arrival;
   const [saved, loggedIn] = [loginGate.arrival(), jar.visit(origin + login)];
@@ -47,19 +50,16 @@ async function open(t: TestContext, framework: Framework, prefix = "") {
     store[name] = (id: string, ...rest: unknown[]) =>
       Reflect.apply(method, store, [prefix + id, ...rest]);
   }
-  // Fastify ends successors after its callback.
-  const settled = (id: string) => Object(store).engine?.unconfirmed(prefix + id);
   const site = await framework.serve(t, store, {
     async routes(path, session, gate) {
       const id = session.id() ?? "";
       const body = await act(path, session, gate);
       if (path.endsWith("/open")) await loginGate.pass();
       if (path.endsWith("/destroy")) await store.destroy(id);
-      await settled(id);
       return path === "/id" ? { id } : body;
     },
   });
-  return { ...site, store, settled };
+  return { ...site, store };
 }
 
 for (const framework of [...frameworks, ...unwrappedFastifies]) {
@@ -69,12 +69,11 @@ for (const framework of [...frameworks, ...unwrappedFastifies]) {
   });
 
   test(`${framework.name}: store.destroy ends its id, and not the login that has replaced it [slow]`, async (t) => {
-    const [{ origin, store, settled }, jar] = [await open(t, framework), new CookieJar()];
-    await jar.visit(`${origin}/put/user/guest`);
+    const [{ origin, store }, jar] = [await open(t, framework), new CookieJar()];
+    await jar.visit(origin + guest);
     const { id } = Object((await jar.visit(`${origin}/id`)).body);
     await jar.visit(`${origin}/login/ada`);
     await store.destroy(id);
-    await settled(id);
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, { user: "ada" });
     await store.destroy(Object((await jar.visit(`${origin}/id`)).body).id);
     assert.deepEqual((await jar.visit(`${origin}/show`)).body, {});

@@ -6,10 +6,9 @@ import { promisify } from "node:util";
 import express, { type Request } from "express";
 import session, { MemoryStore, type Store } from "express-session";
 import { SessioncastStore } from "../../../src/adapters/express.ts";
-import { limits } from "../../../src/adapters/limits.ts";
 import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
-import { listen, shown } from "../../support/frameworks/framework-sites.ts";
-import { seeds, stepsOf } from "../../support/frameworks/login-model.ts";
+import { Gate, listen, shown } from "../../support/frameworks/framework-sites.ts";
+import { graceMs, seeds, stepsOf } from "../../support/frameworks/login-model.ts";
 import { virtualSidecars } from "../../support/replica/virtual-service.ts";
 
 const passport = createRequire(import.meta.url)("passport");
@@ -49,13 +48,14 @@ async function act(request: Request): Promise<void> {
 async function serve(t: TestContext, store: Store) {
   const plain = session({ store, secret: "of the test", resave: false, saveUninitialized: false });
   const app = express().use(store instanceof SessioncastStore ? store.consistent(plain) : plain);
-  const requests: Request[] = [];
+  const [requests, gate] = [[] as Request[], new Gate()];
   app.use(passport.session(), async (request: Request, response: express.Response) => {
     if (request.path === "/socket") requests.push(request);
+    if (request.query.slow !== undefined) await gate.pass();
     await act(request);
     response.json(shown(request.session ?? {}));
   });
-  return { origin: await listen(t, app), requests };
+  return { origin: await listen(t, app), requests, gate };
 }
 
 async function openSite(t: TestContext, options = {}) {
@@ -70,7 +70,17 @@ async function openSite(t: TestContext, options = {}) {
   const visit = async (jar: CookieJar, path: string) =>
     (await jar.visit(apps[turn++ % 2]?.origin + path)).body as Values;
   const logins = async () => (await stores[0]?.client.list({ owner: "ada" }))?.sessions.length;
-  return { visit, pass, logins, apps };
+  /** Resolves when the request has loaded its session, with a function that lets it end. */
+  const hold = async (jar: CookieJar, path: string, node: number) => {
+    const { origin, gate } = apps[node] ?? assert.fail();
+    const [arrival, response] = [gate.arrival(), jar.visit(`${origin + path}?slow`)];
+    await arrival;
+    return () => {
+      gate.release();
+      return response;
+    };
+  };
+  return { visit, hold, pass, logins, apps };
 }
 
 test("no cookie ever reads more than it does with MemoryStore", async (t) => {
@@ -115,40 +125,47 @@ for (const logout of ["/forget", "/forget/flash", "/both", "/logout"]) {
     assert.deepEqual(await visit(jar, "/show"), { cart: "csrf" });
   });
 
-  test(`${logout} ends both logins of a double click, with any of the ids`, async (t) => {
-    const { visit, pass, logins } = await openSite(t);
-    for (const [which, afterMs] of [
-      [0, 0],
-      [0, 20_000],
-      [1, 0],
-      [2, 3_600_000],
-    ] as const) {
-      const old = new CookieJar();
-      await visit(old, "/visit/book");
-      const jars = [old, old.copy(), old.copy()] as const;
-      for (const jar of jars.slice(1)) await visit(jar, "/password/1/ada");
-      await visit(jars[2], "/code/token");
+  test(`${logout} ends both logins of a double click if it has loaded their old id`, async (t) => {
+    const { visit, hold, pass, logins } = await openSite(t);
+    for (const afterMs of [0, 20_000]) {
+      const jar = new CookieJar();
+      await visit(jar, "/password/1/ada");
+      const logOut = await hold(jar.copy(), logout, 0);
+      const secondClick = await hold(jar.copy(), "/code/token", 1);
+      await visit(jar, "/code/token");
+      await secondClick();
+      await visit(jar, "/change");
       assert.equal(await logins(), 2);
       pass(afterMs);
-      await visit(jars[which], logout);
-      assert.equal(await logins(), 0, `cookie ${which} after ${afterMs} ms`);
+      await logOut();
+      assert.equal(await logins(), 0, `after ${afterMs} ms`);
     }
+  });
+
+  test(`${logout} ends only its own session if it arrives after a double click`, async (t) => {
+    const { visit, logins } = await openSite(t);
+    const old = new CookieJar();
+    await visit(old, "/visit/book");
+    const jars = [old, old.copy(), old.copy()];
+    for (const jar of jars.slice(1)) await visit(jar, "/password/1/ada");
+    const left: unknown[] = [];
+    for (const jar of jars) left.push(await visit(jar, logout).then(logins));
+    assert.deepEqual(left, [2, 1, 0]);
   });
 }
 
-test("a login that saves before it names the user is no logout, so both clicks still end together", async (t) => {
-  const { visit, logins } = await openSite(t);
+test("a login that saves before it names the user is no logout", async (t) => {
+  const { visit, hold, logins } = await openSite(t);
   const jar = new CookieJar();
-  await visit(jar, "/visit/book");
-  for (const click of [jar.copy(), jar]) await visit(click, "/eager/1/ada");
+  await visit(jar, "/password/1/ada");
+  const secondClick = await hold(jar.copy(), "/eager/1/ada", 0);
+  await visit(jar, "/eager/1/ada");
+  await secondClick();
   assert.equal(await logins(), 2);
-  await visit(jar, "/logout");
-  assert.equal(await logins(), 0);
 });
 
-test("after a lost response the visitor can start again within 5 s, or at once without a grace", async (t) => {
-  assert(limits.loginGraceMsDefault < 5_000);
-  for (const loginGraceMs of [undefined, 0]) {
+test("after a lost response the visitor can start again at once, or after the grace period", async (t) => {
+  for (const loginGraceMs of [undefined, graceMs]) {
     await t.test(`loginGraceMs: ${loginGraceMs}`, async (t) => {
       const { visit, pass } = await openSite(t, { loginGraceMs });
       const jar = new CookieJar();
@@ -158,9 +175,9 @@ test("after a lost response the visitor can start again within 5 s, or at once w
       for (const cart of ["early", "late"]) {
         await visit(jar, `/visit/${cart}`);
         carts.push((await visit(jar, "/show")).cart);
-        pass(limits.loginGraceMsDefault);
+        pass(graceMs);
       }
-      assert.deepEqual(carts, [loginGraceMs === 0 ? "early" : undefined, "late"]);
+      assert.deepEqual(carts, [loginGraceMs ? undefined : "early", "late"]);
     });
   }
 });

@@ -3,8 +3,6 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
 import { ownerMarkOf } from "../../../src/adapters/engine/owner-marks.ts";
-import type { ReplacedId } from "../../../src/adapters/engine/rotations.ts";
-import { afterFirstLogin } from "../../../src/adapters/login/double-click.ts";
 import {
   type LoginOptions,
   SessioncastStore,
@@ -72,34 +70,16 @@ async function openSite(
   };
 }
 
-test("a second click gets the cart only as the same user, and never a used code", async (t) => {
-  for (const [user, kept] of [
-    ["ada", { cart: "book" }],
-    ["eve", {}],
-  ] as const) {
-    await t.test(user, async (t) => {
-      const { browser, open, put, login, read } = await openSite(t);
-      await put({ cart: "book", code: 4711, level: 0 });
-      const second = browser.copy();
-      const first = await open();
-      delete first.data.code;
-      await first.login({ user: "ada", level: 1, token: "of-ada" });
-      assert.deepEqual(await read(second), {});
-      await login({ user }, {}, second);
-      assert.deepEqual(await read(second), { user, ...kept });
-    });
-  }
-});
-
-test("a second click inherits nothing without a known user or a grace period", async (t) => {
-  for (const options of [{ owner: undefined }, { loginGraceMs: 0 }]) {
+test("a second click that arrives after the first inherits nothing", async (t) => {
+  for (const options of [{}, { owner: undefined }, { loginGraceMs: "4s" }] as const) {
     await t.test(Object.keys(options).join(), async (t) => {
       const { browser, put, login, read } = await openSite(t, options);
       await put({ cart: "book" });
       const second = browser.copy();
-      const values = "owner" in options ? { account: "ada" } : { user: "ada" };
-      for (const jar of [browser, second]) await login(values, {}, jar);
-      assert.deepEqual(await read(second), values);
+      await login({ user: "ada", token: "of-ada" });
+      assert.deepEqual(await read(second), {});
+      await login({ user: "ada" }, {}, second);
+      assert.deepEqual(await read(second), { user: "ada" });
     });
   }
 });
@@ -261,17 +241,6 @@ for (const options of [{}, withoutOwner]) {
     assert.deepEqual([await read(), browser.maxAge], [kept, hour]);
   });
 
-  test(`${name}, a double click on a further step leaves the user logged in`, async (t) => {
-    const { browser, open, login, read } = await openSite(t, options);
-    await login({ user: "ada" });
-    const old = browser.id;
-    const early = [await open(), await open()];
-    for (const session of early) await session.rotate({ mfa: true });
-    const late = new Browser(old);
-    await (await open(late)).rotate({ mfa: true });
-    assert.deepEqual([await read(), late.id], [{ user: "ada", mfa: true }, old]);
-  });
-
   test(`${name}, a login is not mixed with a parallel save`, async (t) => {
     const { open, put, read } = await openSite(t, options);
     await put({ address: "own", isConfirmed: false });
@@ -303,37 +272,13 @@ test("without owner, both clicks of a login keep the cart that they have loaded"
   assert.deepEqual(await read(), { cart: "book", account: "ada" });
 });
 
-test("the later of two concurrent renewals leaves the cookie alone", async (t) => {
+test("two concurrent logins that name no user both keep the user", async (t) => {
   const { open, login, read } = await openSite(t);
   await login({ user: "ada" });
-  for (const session of [await open(), await open()]) await session.login({ renewed: true });
-  assert.deepEqual(await read(), { user: "ada", renewed: true });
-});
-
-/** Runs `act` once, just before the store's client sends its next call of `method` for a session. */
-function before(
-  t: TestContext,
-  store: SessioncastStore,
-  method: "destroy" | "patch",
-  act: () => Promise<unknown>,
-) {
-  const { client } = store;
-  const real = client[method].bind(client) as (...given: unknown[]) => unknown;
-  const { mock } = t.mock.method(client, method, async (...given: unknown[]) => {
-    mock.restore();
-    await act();
-    return real(...given);
-  });
-}
-
-test("with merge, a login keeps data that another server saves during the id rotation", async (t) => {
-  const { store, browser, put, login, read, other } = await openSite(t, { merge: true });
-  await put({ cart: "book" });
-  const parallel = await other.open(browser.copy());
-  parallel.data.coupon = "ten";
-  before(t, store, "patch", () => parallel.save());
-  await login({ user: "ada" });
-  assert.deepEqual(await read(), { cart: "book", coupon: "ten", user: "ada" });
+  for (const session of [await open(), await open()]) {
+    await session.login({ renewed: true });
+    assert.deepEqual(await read(new Browser(session.id)), { user: "ada", renewed: true });
+  }
 });
 
 test("a login leaves the app its references to the guest's objects", async (t) => {
@@ -345,25 +290,6 @@ test("a login leaves the app its references to the guest's objects", async (t) =
   cart.push("lamp");
   await session.save();
   assert.deepEqual(await read(), { cart: ["book", "lamp"], user: "ada" });
-});
-
-test("a logout on another server ends a second login step in progress", async (t) => {
-  for (const method of ["patch", "destroy"] as const) {
-    await t.test(method, async (t) => {
-      const { store, browser, login, read, other } = await openSite(t);
-      await login({ user: "ada" });
-      const parallel = await other.open(browser.copy());
-      before(t, store, method, () => parallel.logout());
-      await login({ mfa: true });
-      assert.equal((await read()).user, undefined);
-    });
-  }
-});
-
-test("a second click waits for the first to name its user", async () => {
-  const graces = [[], [{}], [{ owner: "ada" }]].map((heirs) => ({ heirs, guestValues: ["cart"] }));
-  const last = graces.at(-1);
-  assert.equal(await afterFirstLogin(async () => graces.shift() as unknown as ReplacedId), last);
 });
 
 test("a lifetime that was chosen for another id is not kept", async (t) => {

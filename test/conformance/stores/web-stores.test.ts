@@ -114,7 +114,7 @@ async function openBrowser(t: TestContext, options: Partial<SessioncastStoreOpti
   return { ...sidecar, open };
 }
 
-test("a merging rotation keeps a parallel request's changes, but nothing from an ended session", async (t) => {
+test("a merging rotation keeps a parallel request's changes, and stores nothing after a logout", async (t) => {
   const { open } = await openBrowser(t, { merge: true });
   const [slow, fast] = [await open(), await open()];
   fast.data.cart = "book";
@@ -125,7 +125,7 @@ test("a merging rotation keeps a parallel request's changes, but nothing from an
   await (await open()).logout();
   late.data.own = true;
   await late.rotate({ level: 2 });
-  assert.deepEqual((await open()).data, { own: true, level: 2 });
+  assert.deepEqual([late.id, (await open()).data], [undefined, {}]);
 });
 
 test("a login that cannot be stored keeps the visitor's session", async (t) => {
@@ -496,23 +496,4 @@ test("Nuxt's error page has the session whose cookie the browser gets", async (t
   begun.data.csrf = "other";
   await begun.save();
   assert.ok(String(inner.node.res.getHeader("set-cookie")).includes(`=${begun.id};`));
-});
-
-test("React Router: a login reads its new session only for checks, which decode no value", async (t) => {
-  const { client } = await openFakeClient(t);
-  const owner = (data: { user?: string }) => data.user;
-  const storage = new SessioncastStorage({ client, prefix, owner, cookie: createCookie("s") });
-  const guest = await storage.getSession();
-  guest.set("cart", ["book"]);
-  const session = await storage.getSession(await storage.commitSession(guest));
-  const reads = t.mock.method(client, "get");
-  await storage.regenerateSession(session);
-  session.set("user", "ada");
-  assert.notEqual(await storage.commitSession(session), "");
-  const own = reads.mock.calls.filter((call) => call.arguments[0] === session.id);
-  const found = await Promise.all(own.map((call) => call.result));
-  assert.deepEqual(
-    found.map((each) => each?.attributes),
-    [{}, {}],
-  );
 });

@@ -1,4 +1,5 @@
 import { largeSessions } from "./large-session-bugs.ts";
+import { replacedIds } from "./replacement-bugs.ts";
 import { stalls } from "./stall-bugs.ts";
 import { startingNodes } from "./starting-node-bugs.ts";
 import { causesOfEndings } from "./why-bugs.ts";
@@ -1910,55 +1911,6 @@ const renewals: readonly PlantedBug[] = [
 const model = "conformance/stores/login-model.slow";
 const logins: readonly PlantedBug[] = [
   {
-    name: "a login with a replaced id gets the values of a user",
-    file: "adapters/web/request-session.ts",
-    find: "isGuest(stored) ? digestsOf(stored) : []",
-    replace: "digestsOf(stored)",
-    why: "a password alone leads to the session that has passed the second factor",
-    test: model,
-  },
-  {
-    name: "a login with a replaced id needs no user",
-    file: "adapters/web/request-session.ts",
-    find: "const owner = engine.owners.of(this.data); const isEmpty",
-    replace:
-      "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.owners.of(this.data); const isEmpty",
-    why: "a copy of the cookie from before a password change logs in again",
-    test: model,
-  },
-  {
-    name: "a login leaves the old id readable",
-    file: "adapters/engine/session-engine.ts",
-    find: 'return typeof grace === "string" ? grace : "replaced";',
-    replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
-    why: "a replaced id reads a session",
-    test: "conformance/stores/passport.slow",
-  },
-  {
-    name: "the grace of a login outlasts its logout",
-    file: "adapters/engine/rotations.ts",
-    find: "heirs.length > 0 || isUnderWay",
-    replace: "true",
-    why: "nobody can log in after a logout",
-    test: "conformance/stores/login-races.slow",
-  },
-  {
-    name: "a logout follows the links of one login only",
-    file: "adapters/engine/rotations.ts",
-    find: "ids.size < limits.relatedIdsMax",
-    replace: "id === from",
-    why: "a session survives the logout after a second factor",
-    test: model,
-  },
-  {
-    name: "the logins of a double click are not linked",
-    file: "adapters/engine/rotations.ts",
-    find: "twins.length === 0",
-    replace: "true",
-    why: "the session of the first click survives the logout",
-    test: model,
-  },
-  {
     name: "a login removes an assigned value that the last user had too",
     file: "adapters/login/inheritance.ts",
     find: "if (!isWatched(data, name))",
@@ -1975,45 +1927,12 @@ const logins: readonly PlantedBug[] = [
     test: model,
   },
   {
-    name: "a login is ended by the logout of its own request",
-    file: "adapters/koa.ts",
-    find: "this.engine.rotations.join(retired, successor);",
-    replace: "",
-    why: "nobody is logged in after a switch of accounts",
-    test: "conformance/stores/koa-store",
-    named: "a logout and a login in one request",
-  },
-  {
-    name: "a login that saves first ends an overlapping one",
-    file: "adapters/engine/rotations.ts",
-    find: "!mayBeLogout || owners.isNamedIn(values)",
-    replace: "!mayBeLogout",
-    why: "nobody is logged in after a double click, although the store sees the user",
-    test: model,
-  },
-  {
-    name: "a login that shows no user survives a logout that regenerates",
-    file: "adapters/engine/rotations.ts",
-    find: "[...heirs, ...records]",
-    replace: "[...heirs.filter((heir) => !spared || heir.owner), ...records]",
-    why: "a login in progress outlives the logout",
-    test: model,
-  },
-  {
     name: "a login trusts a guest's digests after a logout on an older app",
     file: "adapters/login/inheritance.ts",
     find: " || !noncePattern.test(this.#former)",
     replace: "",
     why: "the next user inherits what the last one had as a guest",
     test: "conformance/stores/login-races.slow",
-  },
-  {
-    name: "a login's twin survives a logout that leaves a value",
-    file: "adapters/engine/rotations.ts",
-    find: "owners.areNamed || isEmpty",
-    replace: "isEmpty",
-    why: "a farewell message keeps the other session of a double click alive",
-    test: model,
   },
   {
     name: "a login drops what a guest has stored after another user",
@@ -2058,19 +1977,10 @@ const logins: readonly PlantedBug[] = [
     test: "conformance/stores/owner-changes.slow",
   },
   {
-    name: "a login without owner counts as a logout if it saves first",
-    file: "adapters/engine/rotations.ts",
-    find: "owners.areNamed || isEmpty",
-    replace: "true",
-    why: "nobody is logged in after a double click",
-    test: "conformance/stores/login-races.slow",
-    named: "without owner",
-  },
-  {
     name: "a login without owner takes every session for a guest's",
     file: "adapters/web/request-session.ts",
-    find: "!wasGuest && !isFurtherStep",
-    replace: "false",
+    find: "if (wasGuest || isFurtherStep) return;",
+    replace: "return;",
     why: "the next user inherits the values",
     test: model,
   },
@@ -2105,14 +2015,6 @@ const logins: readonly PlantedBug[] = [
     replace: "",
     why: "the browser cannot read the error page",
     test: "conformance/stores/express-drop-in",
-  },
-  {
-    name: "the second login of a double click may name another user",
-    file: "adapters/login/double-click.ts",
-    find: "heir.owner !== undefined && heir.owner !== owner",
-    replace: "false",
-    why: "two users get the values of one guest",
-    test: model,
   },
 ];
 
@@ -2292,6 +2194,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...stubs,
   ...security,
   ...logins,
+  ...replacedIds,
   ...largeSessions,
   ...startingNodes,
   ...stalls,

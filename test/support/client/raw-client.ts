@@ -23,8 +23,12 @@ const { lowest, highest } = clientVersions;
 export const helloFrame = frameOf([1, Verb.hello, lowest, highest]);
 
 /** What a sidecar answers to the greeting, as far as a client needs it. */
-export function greetingFrame(protocol: unknown = highest, state = "ready"): Buffer {
-  return frameOf([1, 0, pack({ protocol, state, features: [updateFeature] })]);
+export function greetingFrame(
+  protocol: unknown = highest,
+  state = "ready",
+  more: string[] = [],
+): Buffer {
+  return frameOf([1, 0, pack({ protocol, state, features: [updateFeature, ...more] })]);
 }
 
 /** A client without manners: it sends whatever bytes a test wants sent. */

@@ -1,7 +1,7 @@
 /**
  * A model of logins, and a driver that holds a real site against it. One browser and its copies send
- * random requests with any cookie that was ever issued, and may lose the response or click twice,
- * also once to log in and once to log out.
+ * random requests with any cookie that was ever issued, and may lose the response. A second request may
+ * overlap a login: another click, a further step, a logout or a save.
  *
  * The model says exactly what each cookie reads. It describes the framework's own store, and is held
  * against that too. Our stores may differ only by the rules of "A new id at a login" in the manual,
@@ -9,7 +9,6 @@
  */
 
 import assert from "node:assert/strict";
-import { limits } from "../../../src/adapters/limits.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { formerOwnerName } from "../../../src/base/stored-names.ts";
 import { CookieJar } from "./cookie-jar.ts";
@@ -17,7 +16,9 @@ import {
   type Framework,
   type FrameworkStore,
   onFastify,
+  onKoa,
   type Routes,
+  type SessionAccess,
   type Site,
   shown,
 } from "./framework-sites.ts";
@@ -28,6 +29,12 @@ type Values = Record<string, unknown>;
 export const owner = ({ user }: { user?: string }) => user;
 
 export const prefix = "shop";
+
+/** The `loginGraceMs` of the apps that set it. */
+export const graceMs = 4_000;
+
+/** The app on this node has the framework's option `rolling`. */
+export const rollingNode = 0;
 
 export type StoreKind = "its own store" | "with owner" | "without owner";
 
@@ -50,6 +57,20 @@ export async function returnOnOlderApp({ client }: FrameworkStore, id: string): 
   await client.patch(id, { set: { [formerOwnerName]: former.split("\n")[0] }, ack: "all" });
 }
 
+/** A login as the manual has it for each framework, or with `keeps` a further step. */
+export async function giveNewId(
+  framework: Framework,
+  session: SessionAccess,
+  values: Values,
+  keeps: boolean,
+): Promise<void> {
+  if (session.login !== undefined) return void (await session.login(values, keeps));
+  const kept = keeps && framework.startsEmpty ? shown(session.data()) : {};
+  await session.regenerate(keeps);
+  Object.assign(session.data(), kept, values);
+  await session.save();
+}
+
 /** What an app does at each step of a login. `stamp` makes the values of each request unique. */
 export function loginRoutes(framework: Framework, store: FrameworkStore, kind: StoreKind): Routes {
   return async (path, session, gate) => {
@@ -58,13 +79,7 @@ export function loginRoutes(framework: Framework, store: FrameworkStore, kind: S
     if (isStored && /[37]b?$/.test(stamp)) await session.reload?.();
     if (hold === "loaded") await gate.pass();
     const known = session.data().user;
-    const renew = async (values: Values, keeps: boolean) => {
-      if (session.login !== undefined) return void (await session.login(values, keeps));
-      const kept = keeps && framework.startsEmpty ? shown(session.data()) : {};
-      await session.regenerate(keeps);
-      Object.assign(session.data(), kept, values);
-      await session.save();
-    };
+    const renew = (values: Values, keeps: boolean) => giveNewId(framework, session, values, keeps);
     const key = keysOfVisits[action];
     if (key) session.data()[key] = stamp;
     if (action === "older-app" && kind === "with owner") {
@@ -106,13 +121,8 @@ class Id {
   hasHadLogin = false;
   /** What guests have stored since the last user left. Undefined if there may have been another. */
   ofGuests: Values | undefined = {};
-  /** Set when a login replaces it. `guest` has its values if it never had a user. */
-  replaced: { atMs: number; by: Id[]; guest: Values | undefined } | undefined;
-  /** Whether its new id may have been that of a logout. */
-  isGraceOver = false;
-  twins: Id[] = [];
-  /** The dead id in whose place it began. Only the app on that node knows this. */
-  missed: { id: Id; node: number } | undefined;
+  /** Set while its tombstone names the sessions that have replaced it. */
+  replaced: { atMs: number; by: Id[] } | undefined;
 
   constructor(values: Values, lastUser: unknown) {
     this.values = values;
@@ -123,143 +133,124 @@ class Id {
 /** A session as a request has loaded it. */
 type Loaded = Pick<Id, "lastUser" | "hasHadLogin" | "ofGuests"> & { values: Values };
 
-function load(id: Id | undefined): Loaded | undefined {
-  return id?.values && { ...id, values: { ...id.values } };
+/** What a request finds when it loads its session, which may be long before it acts. */
+interface Opened {
+  readonly loaded: Loaded | undefined;
+  readonly isInGrace: boolean;
 }
 
 class Model {
   nowMs = 0;
   readonly #ids: Id[] = [];
-  /** The requests in progress that may be a logout, with their new ids. */
-  readonly #leaving: [sent: Id, own: Id, node: number][] = [];
-  readonly #name: string;
+  readonly #framework: Framework;
   readonly #keepsValues: boolean;
   readonly #ownsLogin: boolean;
   readonly #hasOwner: boolean;
-  readonly #isOnlyGuestsKept: boolean;
   readonly #linksIds: boolean;
+  readonly #graceMs: number;
 
-  constructor(framework: Framework, kind: StoreKind) {
-    this.#name = framework.name;
+  constructor({ framework, kind, loginGraceMs = 0 }: TwoApps) {
+    this.#framework = framework;
     this.#keepsValues = !framework.startsEmpty;
     this.#ownsLogin = webFrameworks.includes(framework);
     this.#hasOwner = kind === "with owner";
-    this.#isOnlyGuestsKept = this.#ownsLogin && !this.#hasOwner;
     this.#linksIds = kind !== "its own store";
+    this.#graceMs = loginGraceMs;
   }
 
-  /** What a request finds when it loads its session, which may be long before it acts. */
-  open(id: Id | undefined): { loaded: Loaded | undefined; isDead: boolean } {
-    return { loaded: load(id), isDead: !id?.values && this.#inGraceOf(id).length === 0 };
+  open(id: Id | undefined): Opened {
+    const agoMs = this.nowMs - (id?.replaced?.atMs ?? Number.NEGATIVE_INFINITY);
+    return {
+      loaded: id?.values && { ...id, values: { ...id.values } },
+      isInGrace: agoMs < this.#graceMs && heirsOf(id).length > 0,
+    };
   }
 
   /** Returns the id whose cookie the response has to set, if any. */
-  request(id: Id | undefined, click: Click, { loaded, isDead } = this.open(id)): Id | undefined {
-    const { action, stamp, node } = click;
+  request(id: Id | undefined, click: Click, opened = this.open(id)): Id | "fails" | undefined {
+    const [{ action, stamp, user }, { loaded, isInGrace }] = [click, opened];
     const values = id?.values;
-    // With a dead id, a save begins a new session, unless the store skips empty ones.
-    const savesEmpty = !this.#ownsLogin || this.#name === "React Router";
-    const isUnrelated = isDead && savesEmpty && savesFirst.includes(action);
-    const isGuest = !loaded?.values.user;
-    if (removesUser.includes(action)) for (const each of [id, loaded]) delete each?.values?.user;
+    const known = loaded?.values.user;
+    const isOvertaken = loaded !== undefined && values === undefined;
+    if (removesUser.includes(action)) {
+      for (const each of [values, loaded?.values]) delete each?.user;
+      if (isOvertaken && known && this.#hasOwner) logOut(id);
+    }
+    const isFurtherStep = (action === "code" || action === "change") && known !== undefined;
+    const isLogin = ["start", "leave", ...logsIn].includes(action);
+    // This plugin requires its stores to refuse the second of two regenerations.
+    if (isOvertaken && this.#framework === onFastify && (isLogin || isFurtherStep)) return "fails";
     const key = keysOfVisits[action];
     if (key && values) {
       const isOwn = !(key in values) || key in (id.ofGuests ?? {});
       values[key] = stamp;
-      if (isGuest && isOwn) id.ofGuests &&= { ...id.ofGuests, [key]: stamp };
-    } else if (key && this.#inGraceOf(id).length === 0) {
-      const next = this.#begin({ [key]: stamp });
-      if (id && !this.#ownsLogin) next.missed = { id, node };
-      return next;
-    } else if (action === "older-app" && this.#hasOwner && isGuest && id?.lastUser)
+      if (!known && isOwn) id.ofGuests &&= { ...id.ofGuests, [key]: stamp };
+    } else if (key && !isOvertaken && !isInGrace) return this.#begin({ [key]: stamp });
+    else if (action === "older-app" && this.#hasOwner && !known && id?.lastUser)
       id.ofGuests = undefined;
     else if (action === "swap" && id && loaded && Object.keys(loaded.values).length > 0) {
-      const { user } = click;
-      const kept = this.#keepsValues && this.#hasOwner ? this.#kept(user, loaded) : loaded.values;
+      const kept = this.#keepsValues ? this.#kept(user, loaded) : loaded.values;
       Object.assign(id, {
         values: { ...kept, user, needsCode: true },
         lastUser: user,
         ofGuests: {},
       });
-    } else if (action === "check" && values && !isGuest && loaded?.values.needsCode !== false) {
-      if (!this.#hasOwner || values.user === loaded?.values.user)
-        id.values = { ...loaded?.values, needsCode: false };
-    } else if (action === "logout" && id) this.#logOut(id, node);
-    else if (action === "start" || action === "leave") {
-      const isDropped = this.#ownsLogin && this.#usersOf(this.#inGraceOf(id)).length > 0;
-      if (isDropped && !isUnrelated) return undefined;
-      const kept = this.#keepsValues && (values || !this.#ownsLogin) ? loaded : undefined;
-      const inherited = this.#isOnlyGuestsKept ? this.#guestValues(id, loaded) : kept?.values;
-      const next = this.#begin({ ...inherited, state: stamp }, kept?.lastUser);
-      if (kept?.lastUser) next.ofGuests = undefined;
-      return this.#renew(id, next, click, isUnrelated);
-    } else if (logsIn.includes(action)) {
-      const { user } = click;
-      const known =
-        this.#ownsLogin && !values ? this.#cart(id, user, loaded) : this.#kept(user, loaded);
-      // A switch gets two new ids, and its second login follows its first.
-      const ofGuest = action === "switch" && values ? {} : this.#guestValues(id, loaded);
-      const kept = this.#isOnlyGuestsKept ? ofGuest : known;
-      return this.#renew(
-        id,
-        this.#begin({ ...kept, user, [stamp]: user, needsCode: true }),
-        click,
-        isUnrelated,
-      );
-    } else if (action === "code" && values?.user) {
-      return this.#replace(id, this.#begin({ ...values, needsCode: false, secret: stamp }));
-    } else if (action === "change" && values?.user) {
-      const next = this.#replace(id, this.#begin({ ...values }));
-      for (const each of this.#hasOwner ? this.#ids : []) {
-        if (each !== next && each.values?.user === values.user) each.values = undefined;
-      }
+    } else if (action === "check" && values && loaded && Object.keys(loaded.values).length > 0) {
+      const isChanged = known !== undefined && loaded.values.needsCode !== false;
+      // With `rolling`, Koa's store cannot tell the app's save from the automatic one.
+      const isAsked =
+        !this.#ownsLogin && !(this.#framework === onKoa && click.node === rollingNode);
+      if ((isChanged || isAsked) && (!this.#hasOwner || values.user === known))
+        id.values = { ...loaded.values, ...(isChanged && { needsCode: false }) };
+    } else if (action === "logout" && loaded) logOut(id);
+    else if (isLogin) return this.#replace(id, loaded, this.#logIn(id, click, loaded));
+    else if (isFurtherStep && id && loaded) {
+      const values = {
+        ...loaded.values,
+        ...(action === "code" && { needsCode: false, secret: stamp }),
+      };
+      const mayKeep = this.#mayKeep(id, loaded, [known]);
+      const next = mayKeep ? this.#replace(id, loaded, this.#begin(values)) : undefined;
+      if (action === "change" && this.#hasOwner) this.#endOthers(known, id, next);
       return next;
     }
     return undefined;
   }
 
-  /** Ends the requests in progress, the last one first. */
-  finish(): void {
-    for (const [sent, own, node] of this.#leaving.splice(0).reverse()) {
-      const { values } = own;
-      if (this.#hasOwner) this.#logOut(sent, node);
-      else sent.isGraceOver = true;
-      own.values = values;
-    }
+  /** Returns the new session of a login, which may name no user. */
+  #logIn(id: Id | undefined, { action, stamp, user }: Click, given: Loaded | undefined): Id {
+    const namesUser = logsIn.includes(action);
+    // A switch gets two new ids, the first without a user. React Router stores only the second.
+    const isNamed = namesUser && (action !== "switch" || this.#framework.name === "React Router");
+    const users = [given?.values.user, isNamed ? user : undefined];
+    const loaded = this.#keepsValues && id && given && this.#mayKeep(id, given, users) && given;
+    // Without `owner`, a web store takes each login but the first for another user's.
+    const isDropped =
+      this.#ownsLogin && !this.#hasOwner && (given?.hasHadLogin || action === "switch");
+    const kept = loaded && !isDropped ? this.#kept(namesUser ? user : undefined, loaded) : {};
+    if (namesUser) return this.#begin({ ...kept, user, [stamp]: user, needsCode: true });
+    const next = this.#begin(
+      { ...kept, state: stamp },
+      this.#keepsValues ? given?.lastUser : undefined,
+    );
+    if (next.lastUser) next.ofGuests = undefined;
+    return next;
   }
 
-  /** A login keeps what the framework keeps, apart from the values of another user. */
-  #kept(user: string, loaded: Loaded | undefined): Values {
-    if (!this.#keepsValues || loaded === undefined) return {};
-    const isOther = this.#hasOwner && (loaded.lastUser ?? user) !== user;
-    return isOther ? { ...loaded.ofGuests } : loaded.values;
+  /** Whether a new id may get the values that its request has loaded. `users` are those before and after. */
+  #mayKeep(id: Id, loaded: Loaded, users: readonly unknown[]): boolean {
+    if (!this.#ownsLogin || id.values !== undefined) return true;
+    const wasGuest = this.#hasOwner ? loaded.lastUser === undefined : !loaded.hasHadLogin;
+    if (wasGuest) return id.replaced !== undefined;
+    const heirs = heirsOf(id);
+    const isOther = ({ values }: Id) => this.#hasOwner && !users.includes(values?.user);
+    return heirs.length > 0 && !heirs.some(isOther);
   }
 
-  /** Without `owner`, a web store keeps what a request has loaded of a guest, unless a logout came first. */
-  #guestValues(id: Id | undefined, loaded: Loaded | undefined): Values {
-    const isEnded = !id?.values && this.#inGraceOf(id).length === 0;
-    return loaded === undefined || loaded.hasHadLogin || isEnded ? {} : loaded.values;
-  }
-
-  /** The only values that a replaced id can lead to. */
-  #cart(id: Id | undefined, user: string, loaded: Loaded | undefined): Values {
-    const heirs = this.#inGraceOf(id);
-    const owned = this.#usersOf(heirs);
-    if (heirs.length === 0 || owned.some((values) => values.user !== user)) return {};
-    if (loaded !== undefined && loaded.lastUser === undefined) return loaded.values;
-    const guest = Object.entries(id?.replaced?.guest ?? {});
-    return Object.fromEntries(guest.filter(([name, value]) => owned[0]?.[name] === value));
-  }
-
-  /** The sessions for whose sake a request with this id sets no cookie. */
-  #inGraceOf(id: Id | undefined): Id[] {
-    const isInGrace = id && !id.isGraceOver && this.#isWithin(id, limits.loginGraceMsDefault);
-    return isInGrace ? this.#heirs(id) : [];
-  }
-
-  /** The values of those sessions in which the store sees a user. */
-  #usersOf(ids: readonly Id[]): Values[] {
-    return ids.flatMap(({ values }) => (this.#hasOwner && values?.user ? [values] : []));
+  /** With `owner`, the values of another user are dropped. */
+  #kept(user: string | undefined, { lastUser, ofGuests, values }: Loaded): Values {
+    const isOther = this.#hasOwner && user !== undefined && (lastUser ?? user) !== user;
+    return isOther ? { ...ofGuests } : values;
   }
 
   #begin(values: Values, lastUser?: unknown): Id {
@@ -268,53 +259,37 @@ class Model {
     return id;
   }
 
-  /** A new id that counts as a logout ends the other sessions of its login, and never its own. */
-  #renew(id: Id | undefined, next: Id, { action, node }: Click, isUnrelated: boolean): Id {
+  /** Only a request that has loaded an id adds a successor to it, and none does after a logout. */
+  #replace(id: Id | undefined, loaded: Loaded | undefined, next: Id): Id {
     next.hasHadLogin = true;
-    if (id === undefined || !savesFirst.includes(action)) return this.#replace(id, next);
-    const followsSave =
-      this.#name === "koa-session" || (this.#name === "express-session" && action !== "switch");
-    if (followsSave && this.#usersOf([next]).length === 0) this.#leaving.push([id, next, node]);
-    return isUnrelated ? next : this.#replace(id, next);
-  }
-
-  #replace(id: Id | undefined, next: Id): Id {
-    next.hasHadLogin = true;
-    if (id?.values !== undefined) {
-      const guest = id.lastUser === undefined ? id.values : undefined;
-      if (this.#linksIds) id.replaced = { atMs: this.nowMs, by: [...id.twins], guest };
-      id.values = undefined;
-    }
-    if (id === undefined || !this.#isWithin(id, limits.replacedIdMs)) return next;
-    next.twins = this.#heirs(id);
-    for (const twin of next.twins) twin.twins.push(next);
-    id.replaced?.by.push(next);
+    if (id === undefined || loaded === undefined) return next;
+    if (this.#linksIds && (id.values || id.replaced))
+      id.replaced = { atMs: this.nowMs, by: [...(id.replaced?.by ?? []), next] };
+    id.values = undefined;
     return next;
   }
 
-  #logOut(id: Id, node: number): void {
-    if (id.missed?.node === node) this.#logOut(id.missed.id, node);
-    for (const each of this.#family(id)) {
-      Object.assign(each, { values: undefined, replaced: undefined, twins: [] });
+  /** A password change. In the stores that check the old session, its id then counts as logged out. */
+  #endOthers(user: unknown, old: Id, spared: Id | undefined): void {
+    for (const each of this.#ids) {
+      if (each !== spared && each.values?.user === user) each.values = undefined;
     }
+    if (spared && (this.#ownsLogin || this.#framework === onFastify)) old.replaced = undefined;
   }
+}
 
-  #heirs(id: Id): Id[] {
-    return this.#family(id).filter((each) => each !== id && each.values !== undefined);
-  }
+/** The ids that have replaced this one, directly or through others. */
+function successorsOf(id: Id | undefined): Id[] {
+  return (id?.replaced?.by ?? []).flatMap((next) => [next, ...successorsOf(next)]);
+}
 
-  #family(id: Id): Id[] {
-    const family = new Set([id]);
-    for (const each of family) {
-      const successors = this.#isWithin(each, limits.replacedIdMs) ? each.replaced?.by : undefined;
-      for (const next of [...(successors ?? []), ...each.twins]) family.add(next);
-    }
-    return [...family];
-  }
+function heirsOf(id: Id | undefined): Id[] {
+  return successorsOf(id).filter(({ values }) => values !== undefined);
+}
 
-  #isWithin({ replaced }: Id, ms: number): boolean {
-    return replaced !== undefined && this.nowMs - replaced.atMs < ms;
-  }
+function logOut(id: Id | undefined): void {
+  for (const each of id ? [id, ...successorsOf(id)] : [])
+    Object.assign(each, { values: undefined, replaced: undefined });
 }
 
 interface Click {
@@ -326,7 +301,7 @@ interface Click {
 }
 
 export interface Step extends Click {
-  /** A second click with the same cookie, which the other node serves before the first has ended. */
+  /** A second request with the same cookie, which the other node serves before the first has ended. */
   readonly second: (Click & { readonly loadsEarly: boolean }) | undefined;
   /** Which earlier cookie it replays, as a fraction of them; undefined: the browser's own. */
   readonly replay: number | undefined;
@@ -349,6 +324,8 @@ const following: Readonly<Record<string, string>> = {
   check: "swap swap login",
   logout: "visit visit login",
 };
+/** The requests that may overlap a step which gets a new id, apart from a second click on it. */
+const rivals = "leave password switch code logout forget visit".split(" ");
 const stepsPerSeed = 12;
 /** `LOGIN_SEEDS=N` runs more of them. */
 export const seeds = Array.from(
@@ -362,7 +339,7 @@ export function* stepsOf(seed: number): Generator<Step> {
   let stage = "logout";
   for (let index = 0; index < stepsPerSeed; index++) {
     // A double click has the most rules when there is a cart to keep.
-    const doubleChance = stage === "visit" ? 0.7 : 0.3;
+    const doubleChance = stage === "visit" ? 0.7 : 0.45;
     const likelyUser = /guest|older/.test(stage) ? "eve" : "ada";
     stage = pick(following[stage]?.split(" ") ?? []);
     const action = stage === "login" ? pick(["password", ...logsIn]) : stage;
@@ -370,12 +347,12 @@ export function* stepsOf(seed: number): Generator<Step> {
       const user = `${prng.chance(0.6) ? likelyUser : "bob"}${seed}`;
       return { action, stamp, user, path: `/${action}/${stamp}/${user}` };
     };
-    const isDouble = /login|start|leave|swap/.test(stage) && prng.chance(doubleChance);
-    const rival = prng.chance(0.6) ? action : action === "leave" ? pick(logsIn) : "leave";
+    const isDouble = /login|start|leave|code|change|swap/.test(stage) && prng.chance(doubleChance);
+    const rival = prng.chance(0.4) ? action : pick(rivals);
     const other = action === "swap" ? "check" : rival;
     const first = click(`${seed}-${index}`, action);
     const second = isDouble
-      ? { ...click(`${seed}-${index}b`, other), loadsEarly: prng.chance(0.6) }
+      ? { ...click(`${seed}-${index}b`, other), loadsEarly: prng.chance(0.75) }
       : undefined;
     const node = prng.below(2);
     yield {
@@ -386,7 +363,7 @@ export function* stepsOf(seed: number): Generator<Step> {
         ? Math.sqrt(prng.fraction())
         : undefined,
       isLost: prng.chance(0.15),
-      pauseMs: prng.chance(0.1) ? (prng.chance(0.5) ? 5_000 : 31_000) : 0,
+      pauseMs: prng.chance(0.1) ? graceMs + 1_000 : 0,
     };
   }
 }
@@ -396,37 +373,38 @@ function stepOf(action: string, user: string, more: Partial<Step> = {}): Step {
   return { ...click, second: undefined, replay: undefined, isLost: false, pauseMs: 0, ...more };
 }
 
+/** A step that another request overlaps, which has loaded the session before. */
+function overlapped(action: string, user: string, rival: string, rivalUser = user): Step {
+  const path = `/${rival}/rival/${rivalUser}`;
+  const second = { action: rival, stamp: "rival", user: rivalUser, path, node: 1 };
+  return stepOf(action, user, { second: { ...second, loadsEarly: true } });
+}
+
 /** Stories that only one seed in hundreds tells. */
 export const rareStories: readonly (readonly Step[])[] = [
-  // A session begins with a dead cookie, and its app serves the second click of the login.
-  [
-    ...["visit", "logout", "visit"].map((action) => stepOf(action, "ada")),
-    stepOf("password", "ada", {
-      node: 1,
-      second: { ...stepOf("password", "ada"), loadsEarly: true },
-    }),
-    stepOf("logout", "ada"),
-  ],
+  // Each kind of request overlaps a guest's login, a further step, a password change and another user's login.
+  ...["password", "code", "logout", "forget", "visit"].flatMap((rival) => [
+    [stepOf("visit", "ada"), overlapped("password", "ada", rival)],
+    ...["code", "change", "switch"].map((action) => [
+      ...["visit", "password"].map((each) => stepOf(each, "ada")),
+      overlapped(action, "bob", rival, "ada"),
+    ]),
+  ]),
   // The two clicks of a login name different users, and both have loaded the guest's cart.
-  [
-    stepOf("visit", "ada"),
-    stepOf("password", "ada", { second: { ...stepOf("password", "bob"), loadsEarly: true } }),
-  ],
+  [stepOf("visit", "ada"), overlapped("password", "ada", "password", "bob")],
   // A login changes a value of the last user before it names the next, who was a guest.
   [
     ...["password", "code", "forget"].map((action) => stepOf(action, "ada")),
     ...["next-guest", "password"].map((action) => stepOf(action, "eve")),
   ],
   // The second step of one user's login ends after the first step of the next one's.
-  [
-    stepOf("password", "ada"),
-    stepOf("swap", "bob", { second: { ...stepOf("check", "ada"), loadsEarly: true } }),
-  ],
-  // A logout follows a login whose response was lost.
+  [stepOf("password", "ada"), overlapped("swap", "bob", "check", "ada")],
+  // The response to a login is lost, and the browser returns before and after the grace period ends.
   [
     stepOf("visit", "ada"),
     stepOf("password", "ada", { isLost: true }),
-    stepOf("visit", "ada", { pauseMs: 5_000 }),
+    stepOf("visit", "ada", { isLost: true }),
+    stepOf("visit", "ada", { pauseMs: graceMs }),
     stepOf("logout", "ada"),
   ],
 ];
@@ -434,6 +412,7 @@ export const rareStories: readonly (readonly Step[])[] = [
 export interface TwoApps {
   readonly framework: Framework;
   readonly kind: StoreKind;
+  readonly loginGraceMs?: number;
   readonly sites: readonly Site[];
   /** Moves the clocks of the apps and their sidecars. */
   pass(ms: number): void;
@@ -463,17 +442,19 @@ async function send(sites: readonly Site[], { node, path, second }: Step, cookie
 
 /** Runs one seed. After each step, every cookie has to read just what the model says. */
 export async function checkLogins(
-  { framework, kind, sites, pass }: TwoApps,
+  apps: TwoApps,
   seed: number,
   steps: Iterable<Step> = stepsOf(seed),
 ): Promise<void> {
-  const model = new Model(framework, kind);
+  const { framework, kind, sites, pass } = apps;
+  const model = new Model(apps);
   let browser: { jar: CookieJar; id: Id | undefined } = { jar: new CookieJar(), id: undefined };
   const issued = [browser];
   const story = [`seed ${seed}:`];
   for (const given of steps) {
-    // Which of two whole saves wins depends on how often the framework saves.
-    const isOpen = kind === "its own store" && given.second?.action === "check";
+    // In a plain store, what a late save or logout does depends on the framework.
+    const isOpen =
+      kind === "its own store" && /check|visit|forget|logout/.test(given.second?.action ?? "");
     const step = isOpen ? { ...given, second: undefined } : given;
     pass(step.pauseMs);
     model.nowMs += step.pauseMs;
@@ -485,18 +466,15 @@ export async function checkLogins(
     for (const [at, { jar, status }] of (await send(sites, step, sent.jar)).entries()) {
       const [click, opened] = at > 0 && second ? [second, early] : [step];
       if (at > 0) story.push(`  meanwhile${opened ? ", loaded before" : ""}: ${click.path}`);
-      // This plugin requires its stores to refuse the second of two regenerations.
-      const isRefused =
-        framework === onFastify && opened?.loaded !== undefined && click.action !== "check";
-      assert.equal(status, isRefused ? 500 : 200, story.join("\n"));
-      const id = isRefused ? undefined : model.request(sent.id, click, opened);
+      const outcome = model.request(sent.id, click, opened);
+      assert.equal(status, outcome === "fails" ? 500 : 200, story.join("\n"));
+      const id = outcome === "fails" ? undefined : outcome;
       const [before, after] = [sent.jar, jar].map((each) => each.value(framework.cookieName));
       assert.equal(after !== undefined && after !== before, id !== undefined, story.join("\n"));
       if (id === undefined) continue;
       story.push(`  sets cookie ${issued.push({ jar, id }) - 1}`);
       if (isKept) browser = issued.at(-1) ?? browser;
     }
-    model.finish();
     const reads = issued.map(({ jar }) => jar.copy().visit(`${sites[1 - step.node]?.origin}/show`));
     for (const [at, { body }] of (await Promise.all(reads)).entries()) {
       const values = issued[at]?.id?.values ?? {};

@@ -9,7 +9,7 @@ import { SessioncastStore } from "../../../src/adapters/express.ts";
 import { connect, createClient } from "../../../src/client/connect.ts";
 import { limits as localLimits } from "../../../src/local/limits.ts";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
-import { Verb } from "../../../src/local/protocol/messages.ts";
+import { storesFeature, Verb } from "../../../src/local/protocol/messages.ts";
 import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
@@ -272,8 +272,10 @@ for (const timeoutMs of [undefined, 5_000]) {
   test(`a store outwaits a stall, and after its timeout ${then}`, async (t) => {
     let held: (() => void)[] | undefined;
     const { path } = await serveSome(t, (socket, [id, verb]) => {
-      const reply = () =>
-        socket.write(verb === Verb.hello ? greetingFrame() : frameOf([id, 0, null]));
+      const greeting = greetingFrame(undefined, "ready", [storesFeature]);
+      const miss = frameOf([id, 0, [null, false]]);
+      const other = verb === Verb.load ? miss : frameOf([id, 0, null]);
+      const reply = () => socket.write(verb === Verb.hello ? greeting : other);
       if (held) held.push(reply);
       else reply();
     });

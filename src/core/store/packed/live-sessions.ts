@@ -43,6 +43,11 @@ export class LiveSessions {
     return this.#ids.size - this.#importCount;
   }
 
+  /** Whether an import has left a note or a mark. */
+  get hasImport(): boolean {
+    return this.#importCount > 0;
+  }
+
   isOfImport({ row }: StoredRecord): boolean {
     return this.#origins[row] === Origin.import;
   }

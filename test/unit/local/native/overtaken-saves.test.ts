@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { endName } from "../../../../src/base/stored-names.ts";
 import { type Client, connect } from "../../../../src/client/connect.ts";
+import { replace } from "../../../../src/client/store-calls.ts";
 import { asUpdate } from "../../../../src/client/store-switches.ts";
 import { virtualSidecars } from "../../../support/replica/virtual-service.ts";
 
@@ -40,12 +41,22 @@ async function site(t: TestContext) {
 
 const saveNew: Call = (client) => client.set("s", { cart: "new", theme: "a" });
 const patchNew: Call = (client) => client.patch("s", { set: { cart: "new" } });
+const unconditional = { needs: "nothing", ifMark: undefined, ifStamp: undefined } as const;
+const login: Call = (client) =>
+  replace(
+    client,
+    "next",
+    { cart: "old" },
+    {},
+    { oldId: "s", loadedStamp: undefined, alias: undefined, ...unconditional },
+  );
 const afterNew = { cart: "new", theme: "a" };
 
 // biome-ignore format: one case on each line
 const refused: readonly (readonly [name: string, meanwhile: Call, waiting: Call, shown: object])[] = [
   ["a set", saveNew, (client) => client.set("s", { cart: "old" }), afterNew],
   ["a store's save", saveNew, (client) => client.set("s", { cart: "old" }, update(ada)), afterNew],
+  ["a login", patchNew, login, afterNew],
   ["a set of another attribute", patchNew, (client) => client.set("s", { cart: "a", theme: "old" }), afterNew],
   ["a patch", patchNew, (client) => client.patch("s", { set: { cart: "old" } }), afterNew],
   ["a set of what a patch has removed", (client) => client.patch("s", { unset: ["cart"] }), (client) => client.set("s", { cart: "a", theme: "a" }), { theme: "a" }],
@@ -82,6 +93,15 @@ for (const [name, meanwhile, waiting, expected] of running) {
     assert.deepEqual(await shown(), expected);
   });
 }
+
+test("a login runs after a stall in which no peer has changed its session [slow]", async (t) => {
+  const { afterStall, shown, stalled } = await site(t);
+  assert.equal(await afterStall((client) => client.create("other", {}), login), "done");
+  assert.deepEqual(
+    [await shown(), (await stalled.get("next"))?.attributes],
+    [undefined, { cart: "old" }],
+  );
+});
 
 test("a save runs if it follows the reply to a read, also behind a full socket [slow]", async (t) => {
   const { afterStall, shown } = await site(t);

@@ -30,7 +30,7 @@ test("the reply to hello identifies the sidecar", async (t) => {
     cluster: "test",
     state: "ready",
     pid: process.pid,
-    features: ["consistency", "lateTouch", "update", "operator"],
+    features: ["consistency", "lateTouch", "update", "stores", "operator"],
   });
 });
 

@@ -1,6 +1,6 @@
-import type { Client } from "../../client/connect.ts";
-import type { ConnectionEvent } from "../../client/connection.ts";
-import { WeakListeners } from "../../client/weak-listeners.ts";
+import type { Client } from "./client.ts";
+import type { ConnectionEvent } from "./connection.ts";
+import { WeakListeners } from "./weak-listeners.ts";
 
 const listenersOf = new WeakMap<Client, WeakListeners<ConnectionEvent>>();
 

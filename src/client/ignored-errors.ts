@@ -1,8 +1,8 @@
 /** Handlers for `catch` that turn one kind of error into undefined, and rethrow all others. */
-import { codeOf } from "../../base/error-code.ts";
-import { isUnavailable, type SessioncastErrorCode } from "../../client/connect.ts";
+import { codeOf } from "../base/error-code.ts";
+import { isUnavailable, type SessioncastErrorCode } from "./errors.ts";
 
-export function ignoring(...codes: SessioncastErrorCode[]): (error: unknown) => undefined {
+function ignoring(...codes: SessioncastErrorCode[]): (error: unknown) => undefined {
   return (error) => {
     if (!codes.some((code) => code === codeOf(error))) throw error;
   };
