@@ -60,9 +60,10 @@ function fieldsOf(session: object): Record<"storeId" | "cookie" | "signer", symb
 type Symbols = Partial<Record<string, symbol>>;
 const symbolsByClass = new WeakMap<object, Symbols>();
 
-/** The keys of the plugin's private fields, by their description. All objects of a class have the same. */
-function symbolsOf(session: object): Symbols {
-  return symbolsByClass.getOrInsertComputed(Object(Object.getPrototypeOf(session)), () =>
-    Object.fromEntries(Object.getOwnPropertySymbols(session).map((key) => [key.description, key])),
-  );
+/** The keys of the plugin's private fields, by their description. Only a plain copy has no class that tells them. */
+export function symbolsOf(session: object): Symbols {
+  const find = (): Symbols =>
+    Object.fromEntries(Object.getOwnPropertySymbols(session).map((key) => [key.description, key]));
+  if (!("regenerate" in session)) return find();
+  return symbolsByClass.getOrInsertComputed(Object.getPrototypeOf(session), find);
 }

@@ -2,6 +2,7 @@
 import { hiddenField } from "../../base/hidden-field.ts";
 import { logout, watchEnding } from "../connect/own-calls.ts";
 import type { Baseline } from "../engine/baseline.ts";
+import { symbolsOf } from "./generations.ts";
 import { storeIds } from "./store-ids.ts";
 
 /**
@@ -17,14 +18,8 @@ const watched = new WeakSet<object>();
 let isSaveAwaited = false;
 
 export function baselineOf(session: object): Baseline | undefined {
-  const known = baselines.get(session);
-  if (known !== undefined) return known;
-  for (const key of Object.getOwnPropertySymbols(session)) {
-    const kept: unknown = Reflect.get(session, key);
-    if (typeof kept === "object" && kept !== null && baselineKey in kept)
-      return kept[baselineKey] as Baseline;
-  }
-  return undefined;
+  const { cookieOpts } = symbolsOf(session);
+  return baselines.get(session) ?? (cookieOpts && Reflect.get(session, cookieOpts)?.[baselineKey]);
 }
 
 /** Whether a store's current call comes from `save()` without a callback, which the plugin itself never uses. */
