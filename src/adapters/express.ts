@@ -22,7 +22,7 @@ import { type Ending, revocation } from "./engine/session-source.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { type ConnectRedisOptions, fromConnectRedis } from "./express/connect-redis-options.ts";
 import { Session, Store } from "./express/express-base.ts";
-import { ExpressExchange, type StoreParts } from "./express/express-exchange.ts";
+import { ExpressExchange, type Running, type StoreParts } from "./express/express-exchange.ts";
 import type { Middleware, SessionRequest } from "./express/express-requests.ts";
 import { ExpressSessions, OpenSession, renewsCookie } from "./express/express-sessions.ts";
 import { HeldResponse } from "./express/held-response.ts";
@@ -54,8 +54,8 @@ export class SessioncastStore<Data = unknown> extends Store {
   readonly #parts: StoreParts;
   readonly #exchanges = hiddenField<ExpressExchange>();
   readonly #held = hiddenField<HeldResponse>();
-  /** The session that the running request has loaded. Only that proves whose call a `destroy` is. */
-  readonly #running = new AsyncLocalStorage<OpenSession | undefined>();
+  /** Only the async context proves whose call a `destroy` is. */
+  readonly #running = new AsyncLocalStorage<Running>();
   /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
   /** Set while `get` reports to express-session that this replaced id has no session. */
@@ -96,10 +96,9 @@ export class SessioncastStore<Data = unknown> extends Store {
     const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
       if (loaded === undefined) return callback(error);
       if (typeof loaded === "object") {
-        const session = this.#register(loaded);
-        // The app's own `get` within a request leaves the request's session in place.
-        if (this.#runningSession()) return callback(null, session as S);
-        return this.#running.run(this.#opened.get(session), callback, null, session as S);
+        const isReload = this.#running.getStore()?.request?.sessionID === id;
+        const running = (isReload && this.#running.getStore()) || {};
+        return this.#running.run(running, callback, null, this.#register(loaded) as S);
       }
       this.#replacedId = loaded === "replaced" ? id : undefined;
       try {
@@ -127,18 +126,10 @@ export class SessioncastStore<Data = unknown> extends Store {
   }
 
   #destroy(id: string, ending: Ending | undefined): Promise<unknown> {
-    const session = ending === undefined ? this.#runningSession() : undefined;
+    const session = ending === undefined ? this.#running.getStore()?.request?.session : undefined;
     const baseline = session && this.#opened.get(session)?.baseline;
-    if (session === undefined || baseline?.id !== id) return this.#engine.destroy(id, ending);
+    if (!session || baseline?.id !== id) return this.#engine.destroy(id, ending);
     return this.#engine.revokeOwn(baseline, () => this.#sessions.attributesOf(session));
-  }
-
-  /** Returns the session of the running request, unless that is answered already. */
-  #runningSession(): object | undefined {
-    const request = this.#running.getStore()?.request;
-    if (request === undefined || this.#exchanges.get(request)?.response.headersSent)
-      return undefined;
-    return request.session ?? undefined;
   }
 
   /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
@@ -341,7 +332,7 @@ export class SessioncastStore<Data = unknown> extends Store {
         response,
         () => !!request.session && renewsCookie(request.session),
       );
-    exchange.attach(open);
+    exchange.attach(open, open?.baseline.wasStored ? this.#running.getStore() : undefined);
     if (known || !this.#engine.awaitsPeers || typeof response.cork !== "function") return;
     this.#held.set(request, new HeldResponse(exchange, request.next ?? (() => {})));
   }

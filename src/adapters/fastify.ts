@@ -85,10 +85,7 @@ interface RequestState {
   readonly response: HttpResponse;
 }
 
-interface Ended {
-  readonly id: string;
-  readonly error: unknown;
-}
+type Ended = { readonly id: string; readonly error: unknown };
 
 /** Has every name that the plugin's session objects reserve. */
 const sessionLike = reserving(
@@ -110,7 +107,8 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ended | undefined;
-  #knowsPlugin = false;
+  /** Whether the plugin is 11.2 or later. Undefined until the store has seen one of its sessions. */
+  #hasGenerations: boolean | undefined;
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options, withImports(options));
@@ -218,18 +216,19 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   ): Promise<StoredSession | null> {
     const loaded = await this.#sessions.load(id, state?.visit);
     if (typeof loaded === "string") {
-      if (state === undefined) return this.#getByStoreId(id);
+      if (state === undefined)
+        return hasCallback && !this.#hasGenerations ? null : this.#getByStoreId(id);
       state.missed = { id, isReplaced: loaded === "replaced" };
       return null;
     }
     if (state !== undefined) state.baseline = loaded.baseline;
     const session = this.#take(loaded);
-    if (hasCallback && state === undefined && !this.#knowsPlugin)
-      revealClass(session, () => (this.#knowsPlugin = true));
+    if (hasCallback && state === undefined && this.#hasGenerations === undefined)
+      revealClass(session, (each) => this.#watch(each));
     return session;
   }
 
-  /** The plugin refuses this session for a cookie with the first id, since it has another generation. */
+  /** Only a plugin with generations refuses this session for a cookie with the first id. */
   async #getByStoreId(storeId: string): Promise<StoredSession | null> {
     const id = await this.#notes.currentOf(storeId).catch(ignoreOutage);
     const loaded = id === undefined ? "none" : await this.#sessions.load(id, undefined);
@@ -239,9 +238,8 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
 
   /** A session that could not be loaded has no stored cookie, so it gets the configured one. */
   #take({ baseline, session = { cookie: {} } }: LoadedSession): StoredSession {
-    const storeId = session[storeIdName];
+    const { [storeIdName]: storeId, ...taken } = session;
     if (typeof storeId === "string") storeIds.set(baseline, storeId);
-    const taken = storeId === undefined ? session : without(session, storeIdName);
     taken.cookie = { ...session.cookie, [baselineKey]: baseline };
     baselines.set(taken, baseline);
     return taken;
@@ -253,17 +251,27 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   }
 
   async #set(id: string, session: object): Promise<void> {
-    this.#knowsPlugin = watchClassOf(session) || this.#knowsPlugin;
+    this.#watch(session);
     const ended = baselines.get(session) ? undefined : this.#ended;
     if (ended !== undefined) return this.#renew(ended, id, session);
-    const known = ownBaselineOf(id, session);
+    const [known, generation] = [ownBaselineOf(id, session), generationOf(session, id)];
+    // The app may pass a copy of a session under its first id.
+    const isCopy = !known && generation !== id && !("regenerate" in session);
+    if (isCopy && generation === (await this.#notes.currentOf(id)))
+      return this.#save(await this.#loadGeneration(String(generation), generation), session, true);
     const baseline = known ?? this.engine.emptyBaseline(id, "absent");
-    if (isRegenerated(session, id)) return this.#regenerate(baseline, session);
+    if (isRegenerated(session, baseline.id)) return this.#regenerate(baseline, session);
     await this.#save(baseline, session);
   }
 
+  #watch(session: object): boolean {
+    const isOfPlugin = watchClassOf(session);
+    if (isOfPlugin) this.#hasGenerations = "sessionStoreId" in session;
+    return isOfPlugin;
+  }
+
   async #compareAndSet(id: string, generation: unknown, session: object): Promise<void> {
-    this.#knowsPlugin = watchClassOf(session) || this.#knowsPlugin;
+    this.#watch(session);
     const regenerates = isRegenerated(session, id);
     const old = regenerates ? Object(requestOf(session).session) : session;
     const known = generation === id && isMovable(session) ? ownBaselineOf(id, old) : undefined;
@@ -359,7 +367,9 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   }
 
   #entered(request: Request, next: Done): void {
-    if (request.session) watchClassOf(request.session);
+    // Without a cookie, the app's handler runs within `#enter`, and its own reads are not the plugin's.
+    this.#state = undefined;
+    if (request.session) this.#watch(request.session);
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
@@ -417,10 +427,4 @@ function isRegenerated(session: object, id: string): boolean {
 function ownBaselineOf(id: string, session: object): Baseline | undefined {
   const found = baselineOf(session);
   return found && (found.id === id || storeIds.get(found) === id) ? found : undefined;
-}
-
-/** A copy keeps the object fast, whereas `delete` would make it a dictionary to V8. */
-function without(session: StoredSession, name: string): StoredSession {
-  const { [name]: _omitted, ...others } = session;
-  return others;
 }

@@ -39,6 +39,8 @@ interface RequestState {
   readonly visit: Visit | undefined;
   /** The baselines of the request's sessions, by key. */
   readonly baselines: Map<string, Baseline>;
+  /** Holds the context only until the headers, since any timer or socket that a request has begun keeps this. */
+  readonly running: { ctx?: CallOptions["ctx"] };
   missed?: MissedId;
   /** The session that `regenerate` gives up, until the next one is saved. If `isHeld`, that save ends it. */
   retired?: { readonly baseline: Baseline; readonly isHeld: boolean } | undefined;
@@ -81,8 +83,8 @@ const sharedAccessors: PropertyDescriptor = {
  */
 export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
   readonly #states = hiddenField<RequestState>();
-  /** The context of the running request. Only that proves whose call a `destroy` is. */
-  readonly #running = new AsyncLocalStorage<CallOptions["ctx"]>();
+  /** Only the async context proves whose call a `destroy` is. */
+  readonly #running = new AsyncLocalStorage<RequestState["running"]>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super(options);
@@ -95,7 +97,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
     const state = this.#stateOf(ctx);
-    if (ctx !== undefined) this.#running.enterWith(ctx);
+    if (ctx !== undefined) this.#running.enterWith(state.running);
     const loaded = await this.engine.load(key, state.visit);
     this.#setCompanionCookie(ctx, key);
     if (loaded !== "none" && loaded !== "lost") this.#guardHeaders(ctx, state);
@@ -227,8 +229,8 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
 
   /** Handles the app's own call of `destroy`. */
   async #revoke(key: string): Promise<void> {
-    const ctx = this.#running.getStore();
-    const own = ctx?.headerSent === false ? this.#states.get(ctx)?.baselines.get(key) : undefined;
+    const ctx = this.#running.getStore()?.ctx;
+    const own = ctx && this.#states.get(ctx)?.baselines.get(key);
     if (!own?.wasStored || !ctx.session) return void (await this.engine.destroy(key));
     await this.engine.revokeOwn(own, () => {
       const attributes = attributesOf(ctx.session.toJSON(), sessionLike);
@@ -243,9 +245,10 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
    */
   #guardHeaders(ctx: CallOptions["ctx"], state: RequestState): void {
     if (state.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
-    state.isGuarded = true;
+    [state.isGuarded, state.running.ctx] = [true, ctx];
     const [{ res }, { writeHead }] = [ctx, ctx.res];
     res.writeHead = (...given: unknown[]) => {
+      state.running.ctx = undefined;
       for (const baseline of state.baselines.values()) {
         if (baseline.isOutdated) dropCookie(res, baseline.id);
         holdFor(res, this.engine.confirm(baseline));
@@ -267,7 +270,7 @@ export class SessioncastStore<Data = unknown> extends ClosableStore<Data> {
     const known = ctx && this.#states.get(ctx);
     if (known !== undefined) return known;
     const visit = ctx && this.engine.consistency?.visit(ctx.headers.cookie);
-    const state = { visit, baselines: new Map() };
+    const state = { visit, baselines: new Map(), running: {} };
     if (ctx !== undefined) this.#states.set(ctx, state);
     return state;
   }

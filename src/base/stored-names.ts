@@ -29,6 +29,8 @@ export const returnedMarkName = "sessioncast.inheritedStanding";
  * show the mark. Without an id, the successor is not stored yet, or its id is too long for the name of a mark.
  */
 export const successorPrefix = "sessioncast.to:";
+/** The mark of a session that "log out everywhere" has spared. No second click keeps values by way of such a session. */
+export const sparedMarkName = "sessioncast.spared";
 /** The token of a lock of the Node client. */
 export const holderName = "holder";
 

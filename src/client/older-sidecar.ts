@@ -38,12 +38,11 @@ export async function replaceOnOlderSidecar(
     if (isLate) return { ...created, applied: false };
     throw conflict();
   }
-  if (alias !== undefined)
-    await client.set(
-      alias.id,
-      { [currentIdName]: id },
-      { idleMs: alias.idleMs, absoluteMs: 0, ack },
-    );
+  if (alias !== undefined) {
+    const lifetime = { idleMs: alias.idleMs, absoluteMs: 0 };
+    await client.set(alias.id, { [currentIdName]: id }, { ...lifetime, ack: "local" });
+    await client.patch(alias.id, { unset: [returnedMarkName], ack });
+  }
   return created;
 }
 

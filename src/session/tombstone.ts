@@ -2,7 +2,7 @@
  * A tombstone is a record whose life has ended. It needs no deadline, so its life keeps the kind of
  * end in `absoluteDeadlineMs`. Only this file knows the bits; see PROTOCOL.md, "Ends of sessions".
  */
-import { formerOwnerName, reusableMarkName, successorPrefix } from "../base/stored-names.ts";
+import { reusableMarkName, successorPrefix } from "../base/stored-names.ts";
 import type { Attribute, Life, SessionDelta, SessionHead } from "./record.ts";
 import type { Stamp } from "./stamp.ts";
 
@@ -23,8 +23,8 @@ export interface EndKind {
   readonly isReusable?: boolean;
   /** The ids that have replaced this one at a login; see core/commands/replacements.ts. */
   readonly successors?: readonly string[];
-  /** Whether a save had removed the user before that login. */
-  readonly hadFormerOwner?: boolean;
+  /** The names of further marks, which tell what had happened before that login. */
+  readonly marks?: readonly string[];
 }
 
 /** Stands for a successor that a mark cannot name; see `successorPrefix`. */
@@ -39,7 +39,7 @@ export function tombstone(
   const flags = (kind.isMinor ? Bit.minor : 0) | (kind.isRenamed ? Bit.renamed : 0);
   const life = { stamp, alive: false, absoluteDeadlineMs: flags + term * Bit.term };
   const attributes = kind.isReusable ? [{ name: reusableMarkName, stamp, value: undefined }] : [];
-  if (kind.hadFormerOwner) attributes.push({ name: formerOwnerName, stamp, value: undefined });
+  for (const name of kind.marks ?? []) attributes.push({ name, stamp, value: undefined });
   for (const successor of kind.successors ?? [])
     attributes.push({ name: successorPrefix + successor, stamp, value: undefined });
   return { id, life, floor: stamp, attributes, expiry: undefined };

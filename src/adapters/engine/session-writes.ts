@@ -132,7 +132,10 @@ export class SessionWrites {
     try {
       await this.#send(baseline, wanted, changes, write);
     } catch (error) {
-      baseline.note("creationFailed");
+      // The visitor keeps the old id, so the framework's next save must not try again to end it.
+      const isGivenUp = regenerated?.terms.isHeld && !regenerated.terms.isEnded;
+      baseline.owesConfirmation &&= !isGivenUp;
+      baseline.note(isGivenUp ? "abandoned" : "creationFailed");
       throw error;
     }
   }

@@ -18,6 +18,9 @@ export interface StoreParts {
   readonly store: { set(id: string, session: object, callback: Callback): unknown };
 }
 
+/** Holds a request only until it is answered, since any timer or socket that it has begun keeps its async context. */
+export type Running = { request?: SessionRequest | undefined };
+
 /** One request and its response: decides what must be saved, and which cookies may be sent. */
 export class ExpressExchange {
   readonly request: SessionRequest;
@@ -44,7 +47,7 @@ export class ExpressExchange {
   }
 
   /** Call this whenever the request gets a session. Only the first call hooks into the response. */
-  attach(open: OpenSession | undefined): void {
+  attach(open: OpenSession | undefined, running: Running = {}): void {
     const { request, response } = this;
     if (!response.headersSent) this.open = open;
     if (open?.baseline.regenerated) this.#regenerated = open.baseline;
@@ -53,8 +56,10 @@ export class ExpressExchange {
     if (this.#first !== undefined) return;
     this.#first = { id: open?.baseline.id ?? request.sessionID, cookie: request.session?.cookie };
     const { writeHead, end } = response;
+    running.request = request;
     // An outdated id is hidden from express-session, so that its cookie cannot overwrite a login's.
     replace(response, "writeHead", (...given) => {
+      running.request = undefined;
       const id = this.#outdatedId();
       if (id === undefined || id !== request.sessionID) return writeHead.apply(response, given);
       delete request.sessionID;
@@ -66,6 +71,7 @@ export class ExpressExchange {
     });
     replace(response, "end", (...given) => {
       this.noteEnd();
+      running.request = undefined;
       const { session, sessionID: id = "" } = request;
       if (!session && !ownEndings.has(id)) {
         // With `unset: "destroy"`, express-session logs out before the response finishes.

@@ -63,12 +63,9 @@ export function watchClassOf(session: object): boolean {
  * Without the wrapper, the plugin shows a store its session object only at a save. But it copies even the
  * inherited keys of a loaded session into that object, and then serializes the object, which calls this `toJSON`.
  */
-export function revealClass(loaded: object, found: () => void): void {
+export function revealClass(loaded: object, watch: (session: object) => boolean): void {
   function toJSON(this: object): object {
-    if (Object.hasOwn(this, "toJSON") && watchClassOf(this)) {
-      Reflect.deleteProperty(this, "toJSON");
-      found();
-    }
+    if (Object.hasOwn(this, "toJSON") && watch(this)) Reflect.deleteProperty(this, "toJSON");
     return this;
   }
   Object.setPrototypeOf(loaded, { toJSON });

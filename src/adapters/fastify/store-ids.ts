@@ -41,8 +41,8 @@ export class StoreIdNotes {
 
   /** Ends the session with this id, or with this first id. */
   async revoke(id: string): Promise<void> {
-    if (await this.#engine.destroy(id)) return;
-    const current = await this.currentOf(id);
+    const wasLive = await this.#engine.destroy(id);
+    const current = await (wasLive ? this.currentOf(id).catch(ignoreOutage) : this.currentOf(id));
     // Either id may have a successor that the note does not name yet.
     if (current !== undefined)
       await Promise.all([id, current].map((each) => this.#engine.destroy(each, logout)));

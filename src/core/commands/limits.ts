@@ -22,8 +22,6 @@ export const limits = {
   successorMarksMax: 8,
   /** The most ids that one command follows from a replaced id. */
   successorsFollowedMax: 32,
-  /** "Log out everywhere" follows its login within one request, so few need to be remembered. */
-  predecessorsRememberedMax: 4_096,
   /** A logout needs to be remembered only while a login on another node may cross it. */
   logoutsRememberedMax: 4_096,
   listScanMax: 20_000,

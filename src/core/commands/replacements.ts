@@ -11,7 +11,12 @@
  */
 import { lru } from "../../base/lru.ts";
 import type { Now } from "../../base/now.ts";
-import { formerOwnerName, ownerMarkPrefix, successorPrefix } from "../../base/stored-names.ts";
+import {
+  formerOwnerName,
+  ownerMarkPrefix,
+  sparedMarkName,
+  successorPrefix,
+} from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import { compareStamps, stampWallMs } from "../../session/stamp.ts";
@@ -57,8 +62,6 @@ export class Replacements {
   readonly #store: Store;
   readonly #writer: Writer;
   readonly #sessions: Sessions;
-  /** The ids that recent logins on this node have replaced, by their successor. */
-  readonly #predecessors = lru<string, string>(limits.predecessorsRememberedMax);
   /** The stamp times of recent logouts on this node. Once a save has crossed it, a tombstone no longer shows its kind. */
   readonly #logouts = lru<string, number>(limits.logoutsRememberedMax);
 
@@ -90,7 +93,6 @@ export class Replacements {
     // A request that has not loaded the id may be anybody's, so no logout with that id concerns its session.
     if (wasLoaded && earlier.length > 0) this.#mark(oldId, [successor, ...earlier], now);
     else this.#sessions.destroy(oldId, now, { ...ending, ...this.#kindOf(oldId, [successor]) });
-    if (replacement.needs !== "nothing") this.#predecessors.set(id, oldId);
     const [source, target] = [this.#store.peek(oldId), this.#store.peek(id)];
     if (source?.dirtySince !== undefined && target !== undefined)
       this.#writer.hooks.movedTogether(source, target);
@@ -110,11 +112,21 @@ export class Replacements {
 
   /**
    * Call this if "log out everywhere" spares a session. After a change of the password, the id from before
-   * it must not pass for a second click, so it counts as logged out.
+   * it must not pass for a second click. Only a session that has replaced another needs the mark.
    */
-  spared(id: string, now: Now): void {
-    const oldId = this.#predecessors.peek(id);
-    if (oldId !== undefined && this.#marksOf(oldId).length > 0) this.#mark(oldId, [], now);
+  spared(id: string, { wallMs }: Now): void {
+    const record = this.#store.peek(id);
+    if (
+      record === undefined ||
+      !isVisible(record, wallMs) ||
+      !record.has(returnedMark.name) ||
+      record.has(sparedMarkName)
+    )
+      return;
+    const stamp = this.#writer.stamp(wallMs);
+    const attributes = [{ name: sparedMarkName, stamp, value: undefined }];
+    const marked = { id, life: undefined, floor: undefined, attributes, expiry: undefined };
+    this.#writer.write(marked, wallMs, stamp, record);
   }
 
   /** The ids that have replaced this one, directly or through others. */
@@ -192,7 +204,8 @@ export class Replacements {
     const hasLoadedUser = ifMark !== undefined && ifMark !== ownerMarkPrefix;
     if (hasLoadedUser && old?.has(formerOwnerName)) return "other_owner";
     const heirs = this.#heirsOf(oldId, now);
-    if (heirs.length === 0) return "ended";
+    const isSpared = (id: string) => this.#store.peek(id)?.has(sparedMarkName);
+    if (heirs.length === 0 || this.successorsOf(oldId).some(isSpared)) return "ended";
     return heirs.some(isOther) ? "other_owner" : undefined;
   }
 
@@ -226,9 +239,9 @@ export class Replacements {
   }
 
   #kindOf(id: string, successors: readonly string[]): EndKind {
-    const hadFormerOwner =
-      successors.length > 0 && this.#store.peek(id)?.has(formerOwnerName) === true;
-    return { successors: toMark(successors), hadFormerOwner };
+    const record = successors.length > 0 ? this.#store.peek(id) : undefined;
+    const marks = [formerOwnerName, sparedMarkName].filter((name) => record?.has(name));
+    return { successors: toMark(successors), marks };
   }
 
   #fitsMark(id: string): boolean {

@@ -1,5 +1,5 @@
 import type { Now } from "../../base/now.ts";
-import { ownerName, reusableMarkName } from "../../base/stored-names.ts";
+import { ownerName, reusableMarkName, sparedMarkName } from "../../base/stored-names.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits as sessionLimits } from "../../session/limits.ts";
 import {
@@ -78,6 +78,7 @@ interface Parts extends RenewalParts {
 /** The outcome when the session exists and nothing needs to be sent now. */
 const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undefined };
 const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
+const sparedMark = { name: sparedMarkName, value: undefined };
 const use: RecordEdit = { keeps: "all", attributes: [], mayRenew: true, isSliding: true };
 
 /** Turns the commands on sessions into deltas for the `Writer`. No command blocks. */
@@ -194,9 +195,9 @@ export class Sessions {
     if (record === undefined) return nothingWritten;
     if (ifMark !== undefined && isOfOtherOwner(record, attributes, [ifMark]))
       return refused("other_owner");
-    // A login's save follows its new id at once, and must keep the id's protection from eviction.
-    const values = record.has(returnedMark.name) ? [returnedMark, ...attributes] : attributes;
-    return this.#replace(record, values, lifetime, wallMs);
+    // A login's save follows its new id at once, and must keep the id's marks, such as its protection from eviction.
+    const marks = [returnedMark, sparedMark].filter(({ name }) => record.has(name));
+    return this.#replace(record, [...marks, ...attributes], lifetime, wallMs);
   }
 
   patch(
@@ -218,7 +219,7 @@ export class Sessions {
     const stamp = early?.ofPatch(record.newest) ?? present;
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
-      // The session stores of 0.12.0 pass eviction protection to a new id by unsetting `returnedMark`.
+      // A record gets the protection from eviction by unsetting `returnedMark`.
       const isRemoved = record.attribute(name) !== undefined || name === returnedMark.name;
       if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }

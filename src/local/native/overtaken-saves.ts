@@ -28,13 +28,20 @@ export function idAtRisk(request: StoreRequest | PatchRequest): string {
   return (request.verb === Verb.create && request.replaces?.oldId) || request.id;
 }
 
-/** Whether the save would replace a value that another node has changed since `sentMs`. */
+/** Whether the save would replace a value that another node has changed since `sentMs`, or is a login that its client has given up. */
 export function isOvertaken(
   service: SessionService,
   request: StoreRequest | PatchRequest,
   sentMs: number,
+  isGivenUp: boolean,
 ): boolean {
-  if (request.verb === Verb.create) return endsNewerSession(service, request, sentMs);
+  if (request.verb === Verb.create) {
+    const old = service.keys.lookUp(idAtRisk(request), false);
+    // The browser of a login that has timed out never gets the new id, and goes on with the old one.
+    return (
+      old?.isVisible === true && (isGivenUp || service.isOfPeerSince(old.record.newest, sentMs))
+    );
+  }
   const isPatch = request.verb === Verb.patch;
   const values = isPatch ? request.set : request.attributes;
   // The save only renews the session, removes values, or empties the session.
@@ -55,12 +62,6 @@ export function isOvertaken(
   // A `set` keeps the owner unless it names one.
   const keepsOwner = owner !== undefined && !names(values, ownerName);
   return replacesNewerWhole(record, keepsOwner ? [...values, owner] : values, isNewer);
-}
-
-/** A login that has timed out must not end the session with which its user has gone on elsewhere. */
-function endsNewerSession(service: SessionService, login: StoreRequest, sentMs: number): boolean {
-  const held = service.keys.lookUp(idAtRisk(login), false);
-  return held?.isVisible === true && service.isOfPeerSince(held.record.newest, sentMs);
 }
 
 function isOfUser({ name }: NamedValue): boolean {

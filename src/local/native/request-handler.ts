@@ -151,7 +151,8 @@ export class RequestHandler {
 
   #isOvertaken({ request, caller, sentMs }: OpenRequest): boolean {
     if (sentMs === undefined || !caller.connection.isOverdue(sentMs)) return false;
-    return isPlainSave(request) && isOvertaken(this.#service, request, sentMs);
+    const isGivenUp = caller.connection.isGivenUp(sentMs);
+    return isPlainSave(request) && isOvertaken(this.#service, request, sentMs, isGivenUp);
   }
 
   #refuseAfterWait({ request, startMs }: OpenRequest, failure: Failure | "overtaken"): void {

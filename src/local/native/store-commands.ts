@@ -1,5 +1,11 @@
 /** The requests of the session stores for Node: `load`, `replace` and `end`. PROTOCOL.md describes them. */
-import { currentIdName, cutoffName, cutoffNoteId, endName } from "../../base/stored-names.ts";
+import {
+  currentIdName,
+  cutoffName,
+  cutoffNoteId,
+  endName,
+  returnedMarkName,
+} from "../../base/stored-names.ts";
 import type { WriteOutcome } from "../../core/commands/commands.ts";
 import { unnamedSuccessor } from "../../session/tombstone.ts";
 import type { Miss } from "../protocol/reply-codec.ts";
@@ -35,6 +41,8 @@ export function replace(
   if (alias === undefined || outcome.refusal !== undefined) return outcome;
   const current = [{ name: currentIdName, value: packText(id) }];
   service.set(alias.id, current, { idleMs: alias.idleMs, absoluteMs: 0 });
+  // The note must not be evicted before its session.
+  service.patch(alias.id, [], [returnedMarkName]);
   return outcome;
 }
 

@@ -160,9 +160,13 @@ export class Connection {
 
   /** Whether the client may have given up a request that has waited since then; see `Arrivals`. */
   isOverdue(sentMs: number): boolean {
-    const nowMs = this.#context.nowMs();
-    if (this.wasClosedByClient && nowMs - sentMs >= limits.localGivenUpMs) return true;
-    return this.#context.stalls.isOverdue(sentMs, nowMs);
+    return this.isGivenUp(sentMs) || this.#context.stalls.isOverdue(sentMs, this.#context.nowMs());
+  }
+
+  /** Whether that is likely, and not merely possible after a short stall. */
+  isGivenUp(sentMs: number): boolean {
+    const waitMs = this.wasClosedByClient ? limits.localGivenUpMs : limits.localOverdueMs;
+    return this.#context.nowMs() - sentMs >= waitMs;
   }
 
   /** Returns a function that tells whether this process has stalled since this call. */

@@ -59,6 +59,23 @@ for (const kind of [control, ...kinds]) {
     assert.deepEqual(result, ["ada", "nobody"]);
   });
 
+  test(`${kind}: a save under the first id changes the regenerated session, which that id still ends`, async (t) => {
+    const { one, other } = await open(t, kind);
+    const { cookie: first, result: storeId } = await logIn(one);
+    const cookie = await regenerate(one, first);
+    await one("", async ({ sessionStore: store }) => {
+      const stored = await promisify(store.get).call(store, storeId);
+      await promisify(store.set).call(store, storeId, { ...stored, user: "bob" } as never);
+    });
+    assert.equal(await userOf(other, cookie), "bob");
+    await one(cookie, ({ session, sessionStore: store }) =>
+      promisify(store.set).call(store, storeId, Object.assign(session, { user: "eve" })),
+    );
+    assert.equal(await userOf(other, cookie), "eve");
+    await revoke(one, storeId);
+    assert.equal(await userOf(other, cookie), undefined);
+  });
+
   test(`${kind}: reload and save fail after a parallel regeneration`, async (t) => {
     const { one, other } = await open(t, kind);
     const { cookie } = await logIn(one);

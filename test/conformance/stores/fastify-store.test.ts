@@ -55,8 +55,8 @@ test("reload, options, regenerate with keys, and several saves of one request", 
   });
   assert.deepEqual(changed.json(), { user: "ada", visits: 2 });
   const written = service.calls.filter((name) => name !== "get" && name !== "touch");
-  // The `set` is the sidecar's own, for the note that keeps `sessionStoreId` usable.
-  assert.deepEqual(written, ["update", "update", "replace", "set"]);
+  // The `set` and the `patch` are the sidecar's own, for the note that keeps `sessionStoreId` usable.
+  assert.deepEqual(written, ["update", "update", "replace", "set", "patch"]);
   assert.equal(service.count(), 1);
 });
 

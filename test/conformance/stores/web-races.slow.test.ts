@@ -55,7 +55,7 @@ function webApp(options: Options): App {
       },
     };
   };
-  return { client: store.client, destroyAll: (user) => store.destroyAll(user), open };
+  return { client: store.client, destroyAll: (...given) => store.destroyAll(...given), open };
 }
 
 function routerApp(options: Options): App {
@@ -206,6 +206,18 @@ for (const [kind, appOf] of Object.entries(apps)) {
     await after.rotate({});
     const reads = await Promise.all([browser, phone, early, late].map((jar) => read(jar)));
     assert.deepEqual(reads, [ada, {}, {}, {}]);
+  });
+
+  test(`${kind}: another node's end of the other devices holds against a step with the old id`, async (t) => {
+    const { browser, other, open, slow, login, read } = await openSite(t, appOf, { owner });
+    await login("ada");
+    const copy = { ...browser };
+    const step = await slow(copy);
+    await (await open()).rotate({});
+    await other.destroyAll("ada", { except: (await slow()).id() });
+    await (await open()).save({ theme: "dark" });
+    await step.rotate({});
+    assert.deepEqual([await read(copy), await read()], [{}, { ...ada, theme: "dark" }]);
   });
 
   for (const options of [{ merge: true }, { merge: true, owner }]) {

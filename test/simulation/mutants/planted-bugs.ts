@@ -1963,7 +1963,7 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login's save drops the new id's protection from eviction",
     file: "core/commands/sessions.ts",
-    find: "[returnedMark, ...attributes]",
+    find: "[...marks, ...attributes]",
     replace: "attributes",
     why: "after a restart, a crawler evicts a user who has just logged in",
     test: "conformance/stores/login-standing.slow",

@@ -8,7 +8,7 @@ export const replacedIds: readonly PlantedBug[] = [
   {
     name: "a second click keeps the values of a user who has logged out",
     file: "core/commands/replacements.ts",
-    find: 'if (heirs.length === 0) return "ended";',
+    find: "heirs.length === 0 || ",
     replace: "",
     why: "a copy of the old cookie logs in again",
     test: core,
@@ -134,8 +134,8 @@ export const replacedIds: readonly PlantedBug[] = [
   {
     name: "a login runs after a stall in which its user has gone on",
     file: "local/native/overtaken-saves.ts",
-    find: "return endsNewerSession(service, request, sentMs);",
-    replace: "return false;",
+    find: " || service.isOfPeerSince(old.record.newest, sentMs)",
+    replace: "",
     why: "a request that has timed out ends the session",
     test: stalled,
     named: "a login is refused",

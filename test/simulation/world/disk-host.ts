@@ -171,7 +171,7 @@ export class DiskHost {
       service.resolve([id], "read", (doubt) => {
         if (doubt !== undefined || !this.isListening) return reply("refused");
         if (this.#hasStalledSince(beganMs)) return resolve();
-        if (save && this.#hasStalledSince(sentMs) && isOvertaken(service, save, sentMs))
+        if (save && this.#hasStalledSince(sentMs) && isOvertaken(service, save, sentMs, false))
           return reply("refused");
         command(service);
         if (need === "read") reply("done");

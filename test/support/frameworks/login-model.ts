@@ -121,6 +121,8 @@ class Id {
   hasHadLogin = false;
   /** What guests have stored since the last user left. Undefined if there may have been another. */
   ofGuests: Values | undefined = {};
+  /** Whether "log out everywhere" has spared it. */
+  isSpared = false;
   /** Set while its tombstone names the sessions that have replaced it. */
   replaced: { atMs: number; by: Id[] } | undefined;
 
@@ -211,7 +213,7 @@ class Model {
       };
       const mayKeep = this.#mayKeep(id, loaded, [known]);
       const next = mayKeep ? this.#replace(id, loaded, this.#begin(values)) : undefined;
-      if (action === "change" && this.#hasOwner) this.#endOthers(known, id, next);
+      if (action === "change" && this.#hasOwner) this.#endOthers(known, next);
       return next;
     }
     return undefined;
@@ -242,6 +244,7 @@ class Model {
     if (!this.#ownsLogin || id.values !== undefined) return true;
     const wasGuest = this.#hasOwner ? loaded.lastUser === undefined : !loaded.hasHadLogin;
     if (wasGuest) return id.replaced !== undefined;
+    if (successorsOf(id).some(({ isSpared }) => isSpared)) return false;
     const heirs = heirsOf(id);
     const isOther = ({ values }: Id) => this.#hasOwner && !users.includes(values?.user);
     return heirs.length > 0 && !heirs.some(isOther);
@@ -269,12 +272,12 @@ class Model {
     return next;
   }
 
-  /** A password change. In the stores that check the old session, its id then counts as logged out. */
-  #endOthers(user: unknown, old: Id, spared: Id | undefined): void {
+  /** A password change. No second click keeps a user's values by way of the spared session. */
+  #endOthers(user: unknown, spared: Id | undefined): void {
     for (const each of this.#ids) {
       if (each !== spared && each.values?.user === user) each.values = undefined;
     }
-    if (spared && (this.#ownsLogin || this.#framework === onFastify)) old.replaced = undefined;
+    if (spared) spared.isSpared = true;
   }
 }
 

@@ -194,12 +194,14 @@ test("an id counts as replaced until its last successor has ended", () => {
   assert.equal(agoMs(lone, "old"), undefined);
 });
 
-test("the id from before a spared session counts as logged out", () => {
+test("the id from before a spared session passes for no second click, also after a further login", () => {
   const lone = withOld();
   login(lone, "old", "new");
   lone.replica.replacements.spared("new", lone.now);
   assert.equal(login(lone, "old", "thief"), "ended");
-  assert.deepEqual(liveIds(lone), ["new"]);
+  login(lone, "new", "third");
+  assert.equal(login(lone, "old", "thief"), "ended");
+  assert.deepEqual(liveIds(lone), ["third"]);
 });
 
 test("a tombstone names the latest successors that it has room for", () => {

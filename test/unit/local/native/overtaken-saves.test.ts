@@ -24,11 +24,11 @@ async function site(t: TestContext) {
   await well.create("s", { cart: "a", theme: "a" }, { ...ada, ack: "all" });
   pass(1_000);
   /** Returns "done", or the code of the error. */
-  const afterStall = async (meanwhile: Call, waiting: Call) => {
+  const afterStall = async (meanwhile: Call, waiting: Call, stallMs = 3_000) => {
     const beganMs = cluster.nowMs;
-    cluster.node(1).pause(3_000, "both", 10_000);
+    cluster.node(1).pause(stallMs, "both", 10_000);
     await meanwhile(well);
-    pass(beganMs + 3_000 - cluster.nowMs);
+    pass(beganMs + stallMs - cluster.nowMs);
     servers[1]?.stalls.paused(beganMs, cluster.nowMs);
     return waiting(stalled).then(
       () => "done",
@@ -101,6 +101,13 @@ test("a login runs after a stall in which no peer has changed its session [slow]
     [await shown(), (await stalled.get("next"))?.attributes],
     [undefined, { cart: "old" }],
   );
+});
+
+test("a login that its client has given up leaves the old session [slow]", async (t) => {
+  const { afterStall, shown } = await site(t);
+  const other: Call = (client) => client.create("other", {});
+  assert.equal(await afterStall(other, login, 6_000), "SESSIONCAST_NOT_DONE");
+  assert.deepEqual(await shown(), { cart: "a", theme: "a" });
 });
 
 test("a save runs if it follows the reply to a read, also behind a full socket [slow]", async (t) => {

@@ -8,6 +8,7 @@ import {
   cutoffName,
   cutoffNoteId,
   endName,
+  returnedMarkName,
 } from "../../../../src/base/stored-names.ts";
 import { type Client, connect } from "../../../../src/client/connect.ts";
 import { parseStamp } from "../../../../src/client/stamp-text.ts";
@@ -89,6 +90,7 @@ test("the alias names the last successor, and a refused login leaves it alone", 
   await client.create("old", {});
   await login(client, "old", "first", terms);
   await login(client, "first", "second", terms);
+  assert(lone.replica.store.peek(terms.alias.id)?.has(returnedMarkName));
   await assert.rejects(login(client, "old", "refused", terms), conflict);
   assert.equal(server.counters.refusals.sessionEnded, 1);
   const note = await client.get(terms.alias.id);
@@ -101,10 +103,10 @@ test("the alias names the last successor, and a refused login leaves it alone", 
 
 test("after logging out everywhere else, the id from before cannot log in again", async (t) => {
   const { client } = await served(t);
-  await client.create("old", {});
-  await login(client, "old", "new");
+  const { stamp: loadedStamp } = await client.create("old", {});
+  await login(client, "old", "new", { loadedStamp });
   await client.destroyAll({ owner: "ada", except: "new" });
-  await assert.rejects(login(client, "old", "thief"), conflict);
+  await assert.rejects(login(client, "old", "thief", { loadedStamp }), conflict);
   assert(await client.get("new"));
 });
 
