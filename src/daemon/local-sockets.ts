@@ -20,6 +20,7 @@ import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { Drain } from "../local/socket/recent-keys.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath, systemDirectory, systemPath } from "../local/socket/socket-path.ts";
+import type { Stalls } from "../local/socket/stalls.ts";
 import type { StartHold } from "../local/start-hold.ts";
 import { Harm } from "./health/harm.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
@@ -128,9 +129,12 @@ async function open(sockets: LocalSockets, options: SocketOptions): Promise<stri
 }
 
 /** Tells the servers that take writes that their requests may have waited through a pause. */
-export function notePause({ apps, redis }: LocalSockets, beganMs: number, endedMs: number): void {
-  apps?.stalls.paused(beganMs, endedMs);
-  redis?.stalls.paused(beganMs, endedMs);
+export function notePause(
+  { apps, redis }: LocalSockets,
+  ...pause: Parameters<Stalls["paused"]>
+): void {
+  apps?.stalls.paused(...pause);
+  redis?.stalls.paused(...pause);
 }
 
 /** A volume is mounted for an app to share, which would not find the socket anywhere else. */

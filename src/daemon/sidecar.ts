@@ -200,7 +200,7 @@ async function makeParts(
     },
     onEvent: (event) => handleEvent(parts, event, log),
     onCloned,
-    onPaused: (beganMs, endedMs) => notePause(sockets, beganMs, endedMs),
+    onPaused: (...pause) => notePause(sockets, ...pause),
     onMoved: (address) => log.info("network_changed", { address }),
   });
   const disk = makeSessionDisk(configuration, driver, keys, log);

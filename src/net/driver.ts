@@ -34,7 +34,7 @@ export interface DriverOptions {
   /** Another process has this one's boot id. Nothing more is sent under it. */
   readonly onCloned: () => void;
   /** This process has not run between these two monotonic times. */
-  readonly onPaused: (beganMs: number, endedMs: number) => void;
+  readonly onPaused: (beganMs: number, endedMs: number, sleptMs: number) => void;
   /** The sockets of this node were opened anew, possibly at another address. */
   readonly onMoved: (address: Address) => void;
 }
@@ -122,7 +122,8 @@ export class Driver implements Outbox {
     const { lookedMs } = this.#pauses;
     const pausedMs = this.#pauses.look(now.monotonicMs, machineMs);
     if (pausedMs > 0 && this.#uplink !== undefined) {
-      this.#onPaused(lookedMs, now.monotonicMs);
+      const sleptMs = Math.max(0, pausedMs - (now.monotonicMs - lookedMs));
+      this.#onPaused(lookedMs, now.monotonicMs, sleptMs);
       this.#gate.resumed();
       this.replica.resumed(pausedMs, now);
       this.wake();

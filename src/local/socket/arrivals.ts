@@ -64,7 +64,9 @@ export class Arrivals {
     const backlog = this.#backlogAt(arrivalMs);
     const chunks = this.#chunks;
     const last = chunks.at(-1) ?? this.#chunk;
-    const isOther = arrivalMs >= last.ms + limits.localArrivalStepMs || backlog !== last.backlog;
+    // After a pause that the monotonic clock has missed, input may count as older than the last.
+    const isOther =
+      Math.abs(arrivalMs - last.ms) >= limits.localArrivalStepMs || backlog !== last.backlog;
     if (isOther && chunks.length < limits.localArrivalsMax)
       chunks.push({ offset: this.#receivedBytes, ms: arrivalMs, backlog });
     this.#receivedBytes += bytes;

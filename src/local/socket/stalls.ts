@@ -13,12 +13,15 @@ export class Stalls {
   /** Since when input may have waited in the kernel, or Infinity if all that input was read. */
   #unreadSinceMs = Number.POSITIVE_INFINITY;
   #pauseEndedMs = Number.NEGATIVE_INFINITY;
+  #sleptMs = 0;
   #wasHeld = false;
   /** The turns of the event loop that have to pass until all waiting input was read. */
   #turnsLeft = 0;
 
-  paused(beganMs: number, nowMs: number): void {
-    if (nowMs - beganMs >= limits.localStallMsMin) this.endedMs = nowMs;
+  /** `sleptMs` is the part of the pause that the monotonic clock has missed, as in a suspended host. */
+  paused(beganMs: number, nowMs: number, sleptMs = 0): void {
+    this.#sleptMs = sleptMs + (this.#turnsLeft > 0 ? this.#sleptMs : 0);
+    if (nowMs - beganMs + sleptMs >= limits.localStallMsMin) this.endedMs = nowMs;
     this.#pauseEndedMs = nowMs;
     this.#unreadSinceMs = Math.min(this.#unreadSinceMs, beganMs);
     if (this.#turnsLeft === 0) setImmediate(this.#endTurn);
@@ -38,7 +41,7 @@ export class Stalls {
   /** The earliest time at which input can have arrived, on a socket that was last read at `readMs`. */
   arrivalOf(readMs: number, nowMs: number): number {
     if (this.#turnsLeft === 0 || readMs >= this.#pauseEndedMs) return nowMs;
-    return Math.max(this.#unreadSinceMs, readMs);
+    return Math.max(this.#unreadSinceMs, readMs) - this.#sleptMs;
   }
 
   /** Whether the client of a request that has waited since `sentMs` may have given it up. */

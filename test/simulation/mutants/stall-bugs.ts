@@ -7,7 +7,7 @@ export const stalls: readonly PlantedBug[] = [
   {
     name: "stalls: input counts from when it is read",
     file: "local/socket/stalls.ts",
-    find: "return Math.max(this.#unreadSinceMs, readMs);",
+    find: "return Math.max(this.#unreadSinceMs, readMs) - this.#sleptMs;",
     replace: "return nowMs;",
     why: "a save that has timed out erases later ones",
     test: saves,

@@ -208,7 +208,13 @@ export class LockingSite {
     this.host(node).awayUntilMs = this.cluster.nowMs + ms;
     this.#interrupt(node);
     this.cluster.node(node).pause(ms, running, queuedMax);
-    return this.pass(ms);
+    const [{ server }, beganMs] = [this.host(node), this.cluster.node(node).now.monotonicMs];
+    // As in a sidecar, the server learns of the pause before it reads what has waited.
+    return this.pass(ms).then(() => {
+      const endedMs = this.cluster.node(node).now.monotonicMs;
+      if (running !== "neither")
+        server.stalls.paused(beganMs, endedMs, running === "wall" ? ms : 0);
+    });
   }
 
   /**

@@ -18,7 +18,22 @@ const noKeys: ReadonlySet<string> = new Set();
 
 /** Whether a command outside a transaction has to be refused. It may throw `PageMissing`. */
 export function isOvertaken(call: Call): boolean {
-  return call.command.replaces !== undefined && replacesNewer(call, call, noKeys);
+  if (call.command.replaces === undefined || isSaveUnderLock(call)) return false;
+  return replacesNewer(call, call, noKeys);
+}
+
+/**
+ * The same for the save of a session whose lock the client has taken, also in a script. It is refused as
+ * for a lost lock, since PHP takes that error for a failed save, and ends its request at any other.
+ */
+export function isOvertakenUnderLock(call: Call): boolean {
+  return isSaveUnderLock(call) && replacesNewer(call, call, noKeys);
+}
+
+function isSaveUnderLock({ command, client, keys }: Call): boolean {
+  const sessionKey = client.takenLock?.sessionKey;
+  const savesString = command.isWholeSave !== undefined && command.replaces !== "fields";
+  return savesString && sessionKey !== undefined && sessionKey === keys[0];
 }
 
 /** Whether a transaction has to be refused as a whole. Its pages must be loaded. */

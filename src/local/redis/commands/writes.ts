@@ -2,6 +2,7 @@
  * Commands write and delete keys through these functions. Each checks the limits, asks sessions/ for a
  * verdict, and tells keyspace/ what to write. A write that is dropped counts as a success.
  */
+
 import { stringName } from "../../../base/stored-names.ts";
 import type { Value } from "../../../session/record.ts";
 import type { Call } from "../call/command.ts";
@@ -15,6 +16,7 @@ import { lockRequestOf, mayAskForLock } from "../sessions/lock-requests.ts";
 import { noteSeen } from "../sessions/lost-locks.ts";
 import type { StringRequest } from "../sessions/write-judge.ts";
 import { pastMs } from "./expiry-option.ts";
+import { isOvertakenUnderLock } from "./overtaken-commands.ts";
 
 type Outcome = Refusal | Oversize | undefined;
 
@@ -27,6 +29,7 @@ export function writeString(call: Call, slot: Slot, write: StringRequest): Outco
   if (mayAskForLock(key, write)) return takeLock(call, slot, write);
   const isSave = command.isWholeSave !== undefined && !write.isNew;
   if (isSave && lostLocks.refuses(client, keyspace, slot, write.value)) return "lockLost";
+  if (isSave && isOvertakenUnderLock(call)) return "lockLost";
   const refusal = storeString(call, slot, write);
   if (refusal === undefined) noteSeen(client, keyspace, key);
   return refusal;
